@@ -226,6 +226,7 @@ export const RULES = {
   'backup-lists-all-it-holds':
     "a backup's GTID set has no holes from batches or XA, or a restore would apply them twice",
   'backup-copies-proved-data': 'a backup does not copy an unproved replica while the master or a proved one serves',
+  'a-restore-has-no-known-fault':
     'a restore neither starts from data that was wrong nor replays what made nodes differ',
   'the-last-right-backup-stays': 'pruning never removes the last backup that holds no wrong data',
   'only-whole-backups-count': 'pruning never removes a complete backup in favour of an unfinished or damaged one',

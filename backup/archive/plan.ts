@@ -10,6 +10,7 @@ import { formatGtid, type Gtid, sidOf } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { seriesOf } from '../../mysql/series.ts';
 import type { SettingsAt } from '../../mysqld/settings/statement-settings.ts';
+import type { FaultRecord } from '../faults.ts';
 import type { ReplaySettings } from '../replay-settings.ts';
 import { type Archive, type ArchiveFile, listFiles, namePrefix, withoutDuplicates } from './files.ts';
 import { type Head, readHead } from './head.ts';
@@ -60,6 +61,8 @@ export type ReplayPlan<Backup extends BackupFacts = BackupFacts> = Readonly<{
   /** The DDL among the replayed transactions. */
   statements: Pick<LoggedStatements, 'doubtAbout'>;
   skipped: string;
+  /** What the archive's head says of the faults. */
+  faultRecord: FaultRecord | undefined;
   /** The changes of settings between the backup and the stop point. */
   settings: readonly SettingsAt[];
   /** The scheduled events that were disabled at the stop point. */
@@ -178,6 +181,7 @@ class Planner<Backup extends BackupFacts> {
       stretches: this.#stretches,
       statements: this.#statements,
       skipped: this.#head?.skipped ?? '',
+      faultRecord: this.#head?.faults,
       settings: (this.#head?.settings ?? []).filter(
         ({ position }) => position >= this.#held.count() && position < (this.#last?.position ?? 0),
       ),

@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
+import type { Fault } from '../../base/check/fault.ts';
 import { PhxError } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { planReplay, type ReplayPlan } from '../archive/plan.ts';
@@ -14,6 +15,7 @@ import { type ReplaySettings, replaySettingsOf, valuesIn } from '../replay-setti
 import { requireSystemZone } from '../system-zone.ts';
 import { type BackupKey, requireKey, requireNoKey } from '../target/encryption.ts';
 import type { Target } from '../target/target.ts';
+import { chooseRightReplay } from './right-replay.ts';
 
 export type RestoreRequest = Readonly<{
   target: Target;
@@ -21,22 +23,28 @@ export type RestoreRequest = Readonly<{
   stop: StopPoint;
   /** The transactions whose changes are left out. */
   skip?: GtidSet;
-  /** Without it, the newest backup from before the stop point is used. */
+  /** Without it, the newest backup from before the stop point is used with which the restore comes out right. */
   backupId?: string | undefined;
+  /** If no backup gives a right result, the restore warns of that instead of refusing. */
+  acceptWrongData?: boolean | undefined;
 }>;
 
-export type RestorePlan = Readonly<{ backup: OpenBackup; replay: ReplayPlan<Manifest> }>;
+/** `faults` are those that the result may have. There are none without `acceptWrongData`. */
+export type RestorePlan = Readonly<{ backup: OpenBackup; replay: ReplayPlan<Manifest>; faults: readonly Fault[] }>;
 
 export async function planRestore(request: RestoreRequest, { signal, say }: Watched = {}): Promise<RestorePlan> {
   const { target, key, stop, skip = GtidSet.EMPTY, backupId } = request;
-  const entries = candidates((await listBackups(target, signal)).entries, request);
+  const catalog = await listBackups(target, signal);
+  const entries = candidates(catalog.entries, request);
   const manifests = entries.flatMap(({ manifest }) => manifest ?? []);
   const newest = manifests.at(-1);
   if (newest === undefined) throw unreadable(entries.at(-1) as BackupEntry);
   if (newest.keyId !== null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
   else requireNoKey(`Backup ${newest.id}`, key);
   say?.('Checking the archive.');
-  const replay = withSkipped(await planReplay({ target, key }, manifests, stop, { signal }), skip);
+  const usual = await planReplay({ target, key }, manifests, stop, { signal });
+  const chosen = await chooseRightReplay(usual, catalog, request, { signal, say });
+  const replay = withSkipped(chosen.replay, skip);
   // A newer backup with an unreadable manifest may hold transactions that the archive lacks, so it is not skipped.
   const passedOver = entries.find(({ id, manifest }) => manifest === null && id > replay.backup.id);
   if (passedOver !== undefined) throw unreadable(passedOver);
@@ -45,7 +53,7 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   if (needsKeyring)
     say?.(`warning: backup ${id} has encrypted tables, so mysqld needs the keyring of the node that took it.`);
   try {
-    return { backup: await openBackup(target, key, replay.backup, signal), replay };
+    return { backup: await openBackup(target, key, replay.backup, signal), replay, faults: chosen.faults };
   } catch (error) {
     throw backupId === undefined ? withOtherBackupHint(error) : error;
   }

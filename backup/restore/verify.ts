@@ -8,6 +8,7 @@ import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts'
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { findEncrypted } from '../../mysqld/objects/encrypted-tables.ts';
 import type { Replayed } from '../archive/replay.ts';
+import { faultsInBackup } from '../faults.ts';
 import type { Watched } from '../progress.ts';
 import type { RestorePlan } from './plan.ts';
 import { noProof, planProof, proveReplay, type ReplayProof } from './replay-proof.ts';
@@ -59,8 +60,9 @@ export async function verifyBackup(
       ...(await checkTables(server, watched)),
     }),
   );
+  const later = { sums: expected, faults: faultsInBackup(plan.faults, plan.backup.manifest) };
   const proof =
-    typeof earlier === 'string' ? noProof(earlier) : await proveReplay(earlier, expected, install, scratchDir, watched);
+    typeof earlier === 'string' ? noProof(earlier) : await proveReplay(earlier, later, install, scratchDir, watched);
   return { ...checked, proof };
 }
 

@@ -26,7 +26,7 @@ export async function checkValues(release: Release, request: Request, isNew: boo
       say,
     );
   if (!isNew) return;
-  const { from, allowUnencrypted: _, ...stop } = request.restore;
+  const { from, allowUnencrypted: _, acceptWrongData: __, ...stop } = request.restore;
   if (from !== '') parseTargetUrl(from);
   parseStopPoint(Object.fromEntries(Object.entries(stop).filter(([, value]) => value !== '')));
 }

@@ -28,6 +28,7 @@ const restoreSchema = z.object({
   toGtid: z.string(),
   beforeGtid: z.string(),
   allowUnencrypted: z.boolean().optional(),
+  acceptWrongData: z.boolean().optional(),
 });
 
 /** Only the jobs get this. */

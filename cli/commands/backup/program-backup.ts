@@ -12,6 +12,7 @@ import type { RestoreFlags } from './restore.ts';
 import type { RestoreTablesFlags } from './restore-tables.ts';
 
 const KEY_FILE = 'the key that the target is encrypted with';
+const ACCEPT_WRONG_DATA = 'go on although the result may be wrong in tables in which the nodes have differed';
 
 /** Adds the flags that name a target. Without --from, the cluster's [backup] settings name it. */
 const withTarget = (command: Command): Command =>
@@ -28,6 +29,7 @@ export function addBackupCommands(program: Command): void {
   const backup = program.command('backup').description('take, list, check and remove backups');
   addCreateCommand(backup);
   withTarget(backup.command('list').description('list the backups in a target'))
+    .option('--key-file <file>', 'with it, the list also knows of differences that were found since the last backup')
     .option('--json', 'print JSON, for scripts')
     .addHelpText('after', '\nExample:\n  phxsql backup list --from ./backups\n')
     .action(async (flags: ListFlags) => (await import('./backup-list.ts')).backupList(flags));
@@ -91,6 +93,7 @@ function addVerifyCommand(backup: Command): void {
     .option('--key-file <file>', KEY_FILE)
     .option('--allow-unencrypted', 'with a key: also accept the files that were stored before the target had it')
     .option('--scratch <dir>', 'where to restore it (default: TMPDIR, or /var/tmp)')
+    .option('--accept-wrong-data', ACCEPT_WRONG_DATA)
     .option('--no-compare', 'do not restore the previous backup too, which takes as long again')
     .option('--json', 'print the result as JSON')
     .addHelpText(
@@ -118,8 +121,8 @@ function addPruneCommand(backup: Command): void {
     .addHelpText(
       'after',
       `
-A backup stays if either rule keeps it, and the newest complete one always stays. What an interrupted backup has left is
-removed after a day.
+A backup stays if either rule keeps it, and the newest complete one always stays. So does the newest that holds no wrong
+data. What an interrupted backup has left is removed after a day.
 
 Example:
   phxsql backup prune --from ./backups --keep 3
@@ -152,6 +155,7 @@ function addRestoreCommand(program: Command): void {
     .option('--backup <id>', 'the backup to start from (default: the newest before the stop point)')
     .option('--key-file <file>', KEY_FILE)
     .option('--allow-unencrypted', 'with a key: also accept the files that were stored before the target had it')
+    .option('--accept-wrong-data', ACCEPT_WRONG_DATA)
     .option('--port-offset <n>', 'with --dir: add this number to every port', portOffset)
     .option('--settings <file>', 'with --dir: settings for every node (TOML, or a my.cnf)')
     .option('--scratch <dir>', 'with --table: where to restore the tables first (default: TMPDIR, or /var/tmp)')

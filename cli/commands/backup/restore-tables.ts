@@ -4,6 +4,7 @@ import { readHead } from '../../../backup/archive/head.ts';
 import { parseSkipped, parseStopPoint } from '../../../backup/archive/stop-point.ts';
 import { planRestore } from '../../../backup/restore/plan.ts';
 import { withScratchTables } from '../../../backup/restore/scratch-restore.ts';
+import { tablesOf } from '../../../base/check/fault.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { scratchFolder } from '../../../base/system/disk-space.ts';
 import { countOf } from '../../../base/text/wording.ts';
@@ -46,7 +47,8 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
   await archiveTheEnd(chosen, flags);
   say(note);
   const done = await watching('The restore was interrupted, and has added no table.', async (watched) => {
-    const plan = await planRestore({ ...chosen, stop, skip, backupId: flags.backup }, watched);
+    const { backup: backupId, acceptWrongData } = flags;
+    const plan = await planRestore({ ...chosen, stop, skip, backupId, acceptWrongData }, watched);
     const config = process.env['PHXSQL_MYSQLD'] ? null : localConfig(flags);
     const install = await (config === null
       ? findMysqld({ env: process.env, progress: say })
@@ -63,6 +65,7 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
           backup: plan.backup.manifest.id,
           gtidSet,
           wholeBackupReason,
+          wrongTables: tablesOf(plan.faults),
           ...(await copyTables(past, () => openRootSession(flags), choice, watched, flags.acceptDifferences)),
         };
       },

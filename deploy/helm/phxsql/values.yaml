@@ -72,6 +72,8 @@ restore:
   beforeGtid: ""
   # With backup.keySecret, files that are not encrypted are refused. This accepts those from before the target had the key.
   # allowUnencrypted: true
+  # A restore that may be wrong in tables in which the old cluster's nodes differed is refused. This accepts it.
+  # acceptWrongData: true
 
 # These need the Prometheus operator.
 monitoring:
