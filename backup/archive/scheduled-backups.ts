@@ -3,13 +3,16 @@
  * as for the archive. The one that takes a backup keeps renewing a small file in the target, so that the others wait.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { delay, LinkedAbort } from '../../base/async.ts';
 import { repeatTask, runTask } from '../../base/background.ts';
+import type { Fault } from '../../base/check/fault.ts';
 import { adviceOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { faultsInRestore } from '../faults.ts';
 import { readIfThere, type Target } from '../target/target.ts';
 import { rankOf } from './archiver.ts';
 import { ARCHIVE_FOLDER } from './files.ts';
@@ -30,6 +33,8 @@ const TARGET_MS_MAX = 60_000;
 
 export type BackupSummary = Readonly<{
   id: string;
+  node: number;
+  cloneId?: number | undefined;
   gtidSet: string;
   finishedAt: string;
   mysqlVersion: string;
@@ -61,6 +66,8 @@ export class ScheduledBackups {
   #dueSince: number | null = null;
   #pausedUntil = 0;
   #claim: Readonly<{ text: string; seenAt: number }> | null = null;
+  /** The cluster's faults when this node began its last backup that succeeded. */
+  #backedUpAfter: readonly Fault[] | undefined;
 
   constructor(port: ScheduledBackupsPort) {
     this.#port = port;
@@ -71,6 +78,23 @@ export class ScheduledBackups {
     return (
       this.newest != null && GtidSet.parse(this.newest.gtidSet).count() < (this.#port.archiver.head?.resumedAt ?? 0)
     );
+  }
+
+  /** The faults that a restore from the newest backup up to the present may have. */
+  get faultsSinceBackup(): readonly Fault[] {
+    const { view } = this.#port.archiver;
+    if (this.newest == null || !view?.faults?.list.length) return [];
+    return faultsInRestore(view.faults.list, this.newest, GtidSet.parse(view.gtidSet).count());
+  }
+
+  /**
+   * While nodes differ, another backup could be wrong too, and would keep a repair from its donor. Afterwards each node
+   * takes at most one, in case that even this does not help.
+   */
+  get #followsFault(): boolean {
+    const faults = this.#port.archiver.view?.faults?.list ?? [];
+    if (faults.some(({ isActive }) => isActive) || isDeepStrictEqual(faults, this.#backedUpAfter)) return false;
+    return this.faultsSinceBackup.length > 0;
   }
 
   /** Whether this node is the master, and has a newer series of MySQL than the newest backup. */
@@ -93,7 +117,8 @@ export class ScheduledBackups {
     using limit = new LinkedAbort(signal);
     const cancel = clock.after(TARGET_MS_MAX, () => limit.abort());
     try {
-      const listEveryMs = this.#dueSince === null && !this.#isUpgraded ? LIST_EVERY_MS : RENEW_MS;
+      const awaitsBackup = this.#dueSince !== null || this.#isUpgraded || this.faultsSinceBackup.length > 0;
+      const listEveryMs = awaitsBackup ? RENEW_MS : LIST_EVERY_MS;
       const list = (): Promise<void> => this.#list(limit.signal);
       if (clock.now() - this.#listedAt >= listEveryMs && (await runTask(this.#port, 'backup_list', list)) !== null)
         return;
@@ -133,7 +158,7 @@ export class ScheduledBackups {
   #isDue(): boolean {
     const { schedule, clock } = this.#port;
     if (schedule === null || this.newest === undefined) return false;
-    if (this.newest === null || this.gapAfterBackup || this.#isUpgraded) return true;
+    if (this.newest === null || this.gapAfterBackup || this.#isUpgraded || this.#followsFault) return true;
     if (holdsSkippedChanges(this.newest, this.#port.archiver.head)) return true;
     const seenAtWall = clock.wall() - (clock.now() - this.#seenAt);
     return Math.min(Date.parse(this.newest.finishedAt), seenAtWall) < lastDue(schedule, clock.wall());
@@ -160,7 +185,9 @@ export class ScheduledBackups {
     })();
     this.running = true;
     try {
+      const faults = this.#port.archiver.view?.faults?.list;
       const created = await createBackup(signal);
+      this.#backedUpAfter = faults;
       this.#setNewest(created);
       log.event('backup', 'a scheduled backup is complete', { id: created.id });
       if (created.needsKeyring)

@@ -5,8 +5,10 @@ import { Archiver } from '../../../../backup/archive/archiver.ts';
 import type { Head } from '../../../../backup/archive/head.ts';
 import { lastDue, parseSchedule } from '../../../../backup/archive/schedule.ts';
 import { type BackupSummary, ScheduledBackups } from '../../../../backup/archive/scheduled-backups.ts';
+import { newFaults } from '../../../../backup/faults.ts';
 import { MissingObjectError, type Target } from '../../../../backup/target/target.ts';
 import { delay } from '../../../../base/async.ts';
+import { type Fault, NO_END } from '../../../../base/check/fault.ts';
 import { PhxError } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
@@ -17,11 +19,14 @@ const NODES = [1, 2, 3];
 const upTo = (last: number): string => (last === 0 ? '' : `11e79a41-e5a4-11f1-b90f-02fc00000001:1-${last}`);
 const HEAD: Head = { format: 1, stores: ['1', '2', '3'], gtidSet: '', lastFile: '', skipped: '', resumedAt: 0 };
 
+const FAULT: Fault = { tables: ['s.t'], after: 1, upTo: 5, wrong: [], isActive: false };
+
 /** Node 1 is the master. */
-function viewOf(node: number, position: number): View {
+function viewOf(node: number, position: number, list: readonly Fault[] = []): View {
   const members = NODES.map((id) => ({ node: id, kind: 'voter', storeId: String(id) }));
   const facts = { master: 1, open: true, quorum: true, baseline: true, agent: { servingReads: true } };
-  return { ...facts, node, members, gtidSet: upTo(position) } as unknown as View;
+  const faults = { list, cloneId: 0 };
+  return { ...facts, node, members, gtidSet: upTo(position), appliedIndex: position, faults } as unknown as View;
 }
 
 function stopAtTheEnd(): AbortController {
@@ -40,6 +45,7 @@ class Archivers {
   head = HEAD;
   hold: string | null = null;
   isForked = false;
+  faults: readonly Fault[] = [];
 
   /** Commits once a second, and returns the longest time that a commit has waited for the archive. */
   async load(seconds: number): Promise<number> {
@@ -57,7 +63,7 @@ class Archivers {
   async *#views(node: number, signal: AbortSignal): AsyncGenerator<View> {
     for (let ms = 1; ; ms = 500) {
       await delay(this.clock, ms, signal);
-      yield viewOf(node, this.commitTimes.length);
+      yield viewOf(node, this.commitTimes.length, this.faults);
     }
   }
 
@@ -69,15 +75,15 @@ class Archivers {
       log: silentLogger,
       maxLagMs: 10_000,
       views: (signal) => this.#views(node, signal),
-      status: async () => ({ view: viewOf(node, this.commitTimes.length), held: this.hold !== null }),
+      status: async () => ({ view: viewOf(node, this.commitTimes.length, this.faults), held: this.hold !== null }),
       head: () => reach(50).then(() => this.head),
       compare: async () => {
         if (this.isForked) throw new PhxError('DIR_FOREIGN', 'It holds another history.');
       },
-      archive: async ({ gtidSet }, { onHead }) => {
+      archive: async (view, { onHead }) => {
         await reach(300);
         this.writers.add(node);
-        this.head = { ...HEAD, gtidSet };
+        this.head = { ...HEAD, gtidSet: view.gtidSet, faults: newFaults(this.head.faults, view) ?? this.head.faults };
         onHead?.(this.head);
         return { files: 1, transactions: 1, bytes: 1, lost: GtidSet.EMPTY, head: this.head };
       },
@@ -109,6 +115,21 @@ describe('the archivers of a cluster', () => {
     cluster.writers.clear();
     expect(await cluster.load(40)).toBeLessThanOrEqual(10_000);
     expect([...cluster.writers]).toEqual([writer]);
+  });
+
+  it('note a fault at once although nothing is written, and again after the head has lost it', async () => {
+    const cluster = new Archivers();
+    await cluster.load(9);
+    await cluster.clock.pass(10_000);
+    cluster.faults = [FAULT];
+    await cluster.clock.pass(2000);
+    expect(cluster.head.faults?.list).toEqual([FAULT]);
+    cluster.head = { ...cluster.head, faults: undefined };
+    await cluster.clock.pass(35_000);
+    expect(cluster.head.faults?.list).toEqual([FAULT]);
+    cluster.writers.clear();
+    await cluster.clock.pass(70_000);
+    expect([...cluster.writers]).toEqual([]);
   });
 
   it('do not take the progress of another history for their own', async () => {
@@ -158,8 +179,16 @@ describe('a schedule', () => {
 describe('scheduled backups', () => {
   const MINUTE = 60_000;
 
+  /** `copied` is the position of the next backup. The log ends at 9. */
+  type Known = { head: Head; faults?: readonly Fault[]; copied?: number };
+
   /** A backup takes three minutes. Returns the nodes that began one, in order. */
-  function cluster(clock: HandClock, failing: readonly number[], archiver = { head: HEAD }, aheadMs = 0): number[] {
+  function cluster(
+    clock: HandClock,
+    failing: readonly number[],
+    archiver: Known = { head: HEAD },
+    aheadMs = 0,
+  ): number[] {
     const objects = new Map<string, Buffer>();
     const target = {
       url: 'memory',
@@ -178,15 +207,23 @@ describe('scheduled backups', () => {
         log: silentLogger,
         schedule: { everyMs: 30 * MINUTE, offsetMs: 0 },
         target,
-        archiver: Object.setPrototypeOf({ view: viewOf(node, 9) }, archiver),
+        archiver: {
+          get view() {
+            return viewOf(node, 9, archiver.faults);
+          },
+          get head() {
+            return archiver.head;
+          },
+        },
         newestBackup: async () => newest,
         createBackup: async () => {
           began.push(node);
           if (failing.includes(node)) throw new Error('the disk is full');
           await delay(clock, 3 * MINUTE);
-          const gtidSet = upTo(archiver.head.resumedAt + 1);
+          const gtidSet = upTo(archiver.copied ?? archiver.head.resumedAt + 1);
           newest = {
             id: String(began.length),
+            node,
             gtidSet,
             mysqlVersion: '8.4.2',
             finishedAt: new Date(clock.wall() + aheadMs).toISOString(),
@@ -222,6 +259,52 @@ describe('scheduled backups', () => {
     expect(began).toEqual([2]);
     await clock.pass(10 * MINUTE);
     expect(began).toEqual([2, 2]);
+  });
+
+  /** The first backup has been taken, and the next one is due in 25 minutes. */
+  async function afterFirstBackup(known: Known): Promise<Readonly<{ clock: HandClock; began: number[] }>> {
+    const clock = new HandClock();
+    clock.wallMs = 30 * MINUTE;
+    const began = cluster(clock, [], known);
+    await clock.pass(5 * MINUTE);
+    return { clock, began };
+  }
+
+  it.each<[string, number, Fault['wrong']]>([
+    ['would replay it', 1, []],
+    ['holds its wrong data', 6, [{ node: 2, cloneId: 0, until: 7 }]],
+  ])('follow the end of a fault once, if the newest %s', async (_, copied, wrong) => {
+    const known: Known = { head: HEAD, copied };
+    const { clock, began } = await afterFirstBackup(known);
+    Object.assign(known, { faults: [{ ...FAULT, wrong }], copied: 9 });
+    await clock.pass(20 * MINUTE);
+    expect(began).toEqual([2, 2]);
+  });
+
+  it('do not follow a fault that lies before the newest', async () => {
+    const known: Known = { head: HEAD, copied: 5 };
+    const { clock, began } = await afterFirstBackup(known);
+    known.faults = [FAULT];
+    await clock.pass(5 * MINUTE);
+    expect(began).toEqual([2]);
+  });
+
+  it('keep to the schedule while the nodes differ, also if that has no end', async () => {
+    const known: Known = { head: HEAD };
+    const { clock, began } = await afterFirstBackup(known);
+    known.faults = [{ ...FAULT, upTo: NO_END, wrong: [{ node: 2, cloneId: 0, until: NO_END }], isActive: true }];
+    await clock.pass(24 * MINUTE);
+    expect(began).toEqual([2]);
+    await clock.pass(10 * MINUTE);
+    expect(began).toEqual([2, 2]);
+  });
+
+  it('are tried once on each node after a fault, if none helps', async () => {
+    const known: Known = { head: HEAD };
+    const { clock, began } = await afterFirstBackup(known);
+    known.faults = [FAULT];
+    await clock.pass(24 * MINUTE);
+    expect(began.slice(1).toSorted()).toEqual(NODES);
   });
 
   it('are taken by the next node if the first one fails', async () => {
