@@ -20,6 +20,8 @@ export type BackupReport = Readonly<{
   backupEveryMs: number | null;
   /** The archive has a gap after the newest backup, so a restore cannot reach the present. */
   gapAfterBackup: boolean;
+  /** The tables in which a restore from the newest backup up to the present may be wrong. Older builds omit it. */
+  wrongTables?: readonly string[] | undefined;
   /** The nodes that have used the directory that this node sees. It is absent for S3, and until the first visit. */
   visitors?: readonly number[] | undefined;
   backupRunning: boolean;

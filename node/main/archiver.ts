@@ -22,6 +22,7 @@ import { openTarget } from '../../backup/target/open-target.ts';
 import { visit } from '../../backup/target/visitors.ts';
 import { delay } from '../../base/async.ts';
 import { runTask } from '../../base/background.ts';
+import { tablesOf } from '../../base/check/fault.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import type { BackupMessage, BackupReport } from '../../base/messages/backup-report.ts';
@@ -155,6 +156,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       lastBackupMysql: backups.newest?.mysqlVersion,
       backupEveryMs: schedule?.everyMs ?? null,
       gapAfterBackup: backups.gapAfterBackup,
+      wrongTables: tablesOf(backups.faultsSinceBackup),
       visitors,
       backupRunning: backups.running,
       backupError: backups.error,

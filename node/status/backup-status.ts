@@ -18,6 +18,8 @@ export type BackupStatus = Readonly<{
   runningOn: number | null;
   /** The master's MySQL series if the last backup is of an older one, and otherwise null. */
   lacksSeries: string | null;
+  /** The tables in which the nodes have differed, if a restore from the last backup may be wrong in them. */
+  wrongTables: readonly string[];
   /** They are among the cluster's warnings too. */
   warnings: readonly string[];
 }>;
@@ -49,6 +51,7 @@ export function backupStatusOf(replies: ReadonlyMap<number, Reply>): BackupStatu
     lastBackupAgeMs,
     runningOn: reports.find(({ backupRunning }) => backupRunning)?.node ?? null,
     lacksSeries: lackingSeries(replies, reports),
+    wrongTables: wrongTablesOf(reports.filter((report) => report.lastBackupAtMs === lastBackupAtMs)),
     warnings: [...sharingWarnings(all), ...archiveWarnings(best, all), ...backupWarnings(newest, lastBackupAgeMs, all)],
   };
 }
@@ -64,6 +67,11 @@ function lackingSeries(replies: ReadonlyMap<number, Reply>, reports: readonly No
     ? series
     : null;
 }
+
+/** A node that is behind may not know of a fault yet, so one report is enough. */
+const wrongTablesOf = (reports: readonly NodeReport[]): readonly string[] => [
+  ...new Set(reports.flatMap(({ wrongTables = [] }) => wrongTables)),
+];
 
 type Visit = Pick<NodeReport, 'node' | 'target' | 'visitors'>;
 

@@ -136,6 +136,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...status.nodes.flatMap((node) => unloggedProblems(node, status, where)),
     ...checkProblems(status, where),
     ...upgradeProblems(status, where),
+    ...wrongBackupProblems(status, where),
     ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
     ...status.nodes.flatMap((node) => troubleProblems(node, 'warning', where)),
     ...status[WARNINGS].map(warningProblem),
@@ -450,6 +451,17 @@ function upgradeProblems({ unreadable = [], backup }: ClusterStatus, where: stri
       ? `Run \`phxsql backup create${where}\`.`
       : `Wait until node ${backup.runningOn} has taken one.`;
   return [...problems, { level: 'error', check: 'backup', node: 0, what, next }];
+}
+
+function wrongBackupProblems({ backup }: ClusterStatus, where: string): readonly Problem[] {
+  if (!backup?.wrongTables?.length) return [];
+  const tables = backup.wrongTables.join(', ');
+  const what = `a new backup is needed, because the nodes have differed in ${tables}, and a restore from the last one may be wrong too`;
+  const next =
+    backup.runningOn === null
+      ? `Once no node differs, run \`phxsql backup create${where}\`. With a schedule, that happens by itself.`
+      : `Wait until node ${backup.runningOn} has taken one.`;
+  return [{ level: 'error', check: 'backup', node: 0, what, next }];
 }
 
 /** A warning says what to do in its own text. */

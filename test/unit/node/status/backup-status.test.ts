@@ -6,7 +6,8 @@ import { DirectoryTarget } from '../../../../backup/target/directory-target.ts';
 import { visit } from '../../../../backup/target/visitors.ts';
 import type { BackupReport } from '../../../../base/messages/backup-report.ts';
 import { type BackupStatus, backupStatusOf, backupText } from '../../../../node/status/backup-status.ts';
-import { up } from '../../../support/fakes/status-replies.ts';
+import { problemsOf } from '../../../../node/status/verdict.ts';
+import { master, merge, up } from '../../../support/fakes/status-replies.ts';
 
 const HOUR_MS = 3_600_000;
 const NOW = Date.parse('2026-01-31T14:00:00Z');
@@ -43,6 +44,18 @@ describe('the backup status', () => {
     expect([backupText(status), status.warnings]).toEqual([
       'The last backup in /mnt/backup is 12 h 0 min old (2026-01-31 02:00:00Z), and the archive is 1.5 s behind.',
       [],
+    ]);
+  });
+
+  it('names the tables that the last backup would restore wrongly, until any node knows of a newer one', () => {
+    expect(statusOf({}, { wrongTables: ['s.t'] }).wrongTables).toEqual(['s.t']);
+    expect(statusOf({ lastBackupAtMs: NOW, wrongTables: [] }, { wrongTables: ['s.t'] }).wrongTables).toEqual([]);
+  });
+
+  it('is a problem of the cluster then', () => {
+    const status = { ...merge(master(), up(2), up(3)), backup: statusOf({ wrongTables: ['s.t'] }) };
+    expect(problemsOf(status)).toMatchObject([
+      { level: 'error', check: 'backup', what: expect.stringMatching(/new backup is needed.* s\.t,/) },
     ]);
   });
 
