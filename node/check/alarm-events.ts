@@ -1,6 +1,7 @@
 /** Writes an event for each alarm of the background check that begins, changes or ends. */
 import { type CheckState, differencesIn, type Finding, isAlarm, subjectText } from '../../base/check/check-state.ts';
 import { cannotRead } from '../../base/check/damage.ts';
+import { tablesText } from '../../base/check/fault.ts';
 import type { Logger } from '../../base/ports.ts';
 import { nodeList } from '../../base/text/wording.ts';
 import { differenceText, REBUILD_ADVICE, uncomparedAuthorsText } from '../status/data/check-status.ts';
@@ -35,6 +36,11 @@ export function recordAlarms(before: CheckState, after: CheckState, self: number
     const [table, { aspect }] = [subjectText(finding), finding];
     const how = finding.unreadable ? 'no node is suspect any more because of' : 'the nodes no longer differ in';
     log.event('check', `${how} ${table}`, { alarm: false, table, aspect });
+  }
+  const fault = after.faults?.at(-1);
+  if (before.faults?.at(-1)?.isActive && fault?.isActive === false) {
+    const what = `a new backup is needed, because a restore from an earlier one may be wrong in ${tablesText([fault])}`;
+    log.event('check', what, { next: 'Run `phxsql backup create`, unless [backup] has a schedule.' });
   }
 }
 

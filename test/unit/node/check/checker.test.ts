@@ -90,7 +90,10 @@ describe('the background check', () => {
     expect(scene.state.findings).toMatchObject([{ groups: [[1, 2], [3]] }]);
     scene.nodes.clones.set(3, { cloneId: 7, donor: 2 });
     await scene.until(({ findings }) => findings.length === 0, 5_000);
-    expect(scene.events.at(-1)).toBe('the nodes no longer differ in s.t');
+    expect(scene.events.slice(-2)).toEqual([
+      'the nodes no longer differ in s.t',
+      'a new backup is needed, because a restore from an earlier one may be wrong in s.t',
+    ]);
   });
 
   it('continues at the same position under the next master, and keeps the stored key encrypted', async () => {
