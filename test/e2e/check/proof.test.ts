@@ -1,18 +1,38 @@
 // MySQL numbers the rows differently on the replicas when an ALTER replaces the AUTO_INCREMENT column.
 
-import { readdirSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { Found } from '../../../backup/archive/search.ts';
+import { listBackups } from '../../../backup/catalog.ts';
+import type { Manifest } from '../../../backup/manifest.ts';
+import { DirectoryTarget } from '../../../backup/target/directory-target.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
+import { json, phxsql } from '../backup/commands.ts';
 
 describe('a statement that all replicas apply wrongly', () => {
   let cluster: TestCluster;
+  const work = mkdtempSync(join(tmpdir(), 'phx-proof-'));
+  const target = join(work, 'target');
   beforeAll(async () => {
-    cluster = await TestCluster.start({ defaultCheck: true });
+    const config = `[backup]\ntarget = "${target}"\nschedule = "9999d"`;
+    cluster = await TestCluster.start({ defaultCheck: true, config });
     cluster.expectDifferences(/^s\.customers_/);
     await write('CREATE DATABASE s; CREATE TABLE s.visits (id SERIAL)');
+    await backups(1);
   });
-  afterAll(() => cluster?.destroy());
+  afterAll(async () => {
+    await cluster?.destroy();
+    rmSync(work, { recursive: true, force: true });
+  });
+
+  const backups = (count: number): Promise<readonly Manifest[]> =>
+    eventually(`scheduled backup number ${count}`, async () => {
+      const { complete } = await listBackups(new DirectoryTarget(target));
+      return complete.length >= count && complete;
+    });
 
   const write = async (sql: string) => cluster.sql((await cluster.master()).rw, sql);
   /** Only the master's counter knows of the insert that was rolled back. */
@@ -38,6 +58,32 @@ describe('a statement that all replicas apply wrongly', () => {
     await repaired();
     expect(await onAll('s.customers_1')).toEqual([read, read, read]);
     expect([1, 2, 3].map((node) => setAside(node).length)).toEqual([1, 2, 3].map((node) => Number(node !== first.id)));
+  });
+
+  test('is followed by a backup, and a restore across it is refused or comes out right', async () => {
+    const [before, after] = (await backups(2)) as [Manifest, Manifest];
+    const read = await write(ids('s.customers_1'));
+    const search = ['log', 'search', '--since', '1h', '--table', 's.customers_1', '--kind', 'ddl', '--from', target];
+    const [create, alter] = await json<[Found, Found]>(...search);
+    const dir = join(work, 'restored');
+    const refused = await phxsql('restore', '--from', target, '--dir', dir, '--to-time', alter.committedAt);
+    expect([refused.code, existsSync(dir)]).toEqual([1, false]);
+    expect(refused.stderr).toMatch(new RegExp(`wrong data in s.customers_1.*Backup ${after.id} is right`, 's'));
+    // The fault begins with the first statement that had not been proved yet.
+    expect([create.gtid, alter.gtid]).toContain(/--before-gtid (\S+)\./.exec(refused.stderr)?.[1]);
+
+    const restore = ['restore', '--table', 's.customers_1', '--into'];
+    expect(await cluster.refused(...restore, 's.wrong', '--backup', before.id)).toContain(`With --backup ${after.id}`);
+    await cluster.cli([...restore, 's.restored']);
+    expect(await write(ids('s.restored'))).toEqual(read);
+    // This replays the statement, and so shows that the refusals are needed.
+    expect(await json('backup', 'verify', '--from', target, '--backup', after.id)).toMatchObject({
+      wrongTables: [],
+      comparison: { from: before.id, differences: [], known: [{ table: '`s`.`customers_1`' }] },
+    });
+    expect(await cluster.cli(['events', '--kind', 'check'])).toMatch(/new backup is needed.* s\.customers_1/i);
+    await eventually('no backup is needed', async () => (await cluster.status()).backup?.wrongTables.length === 0);
+    expect(await backups(2)).toHaveLength(2);
   });
 
   test('delays no failover, and the first master gets its data through when it is back', async () => {
