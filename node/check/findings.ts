@@ -144,7 +144,10 @@ export function withClone(findings: readonly Finding[], node: number, donor: num
     const hasLeft = groupOf(old.groups, node)?.includes(donor) === false && old.writers?.includes(node);
     const writers = hasLeft && { writers: old.writers?.map((each) => (each === node ? 0 : each)) };
     const rest = { ...only(old, (each) => each !== node), ...writers };
-    return old.unreadable?.includes(donor) ? rest : { ...rest, groups: rest.groups.map(joined) };
+    if (old.unreadable?.includes(donor)) return rest;
+    // In another order than a comparison gives them, the same groups would count as a new difference.
+    const groups = rest.groups.map(joined);
+    return { ...rest, groups: old.unreadable ? groups : groups.toSorted(([a = 0], [b = 0]) => a - b) };
   });
 }
 

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { type CheckState, NO_CHECK_STATE } from '../../../../base/check/check-state.ts';
 import { NO_END } from '../../../../base/check/fault.ts';
 import { followFaults } from '../../../../node/check/faults.ts';
+import { MINUTE, Scene } from './scene.ts';
 
 it('ends wrong data with its fault, and counts the last transaction too for a node that was re-cloned or has left', () => {
   const [mended, cloned, left] = [2, 3, 4];
@@ -16,4 +17,20 @@ it('ends wrong data with its fault, and counts the last transaction too for a no
   expect(followFaults(state, { kind: 'equal' }, 1, 9)).toMatchObject([
     { isActive: false, wrong: [{ until: 9 }, { until: 10 }, { until: 10 }] },
   ]);
+});
+
+it('does not widen a fault when a pass finds its difference again between two repairs', async () => {
+  const scene = new Scene({ other: 1 });
+  const { nodes } = scene;
+  scene.elect(3);
+  await scene.until(({ last }) => last);
+  scene.write('other');
+  for (const [node, tables] of nodes.data) tables.set('z', [node === 3 ? 'same' : 'other']);
+  scene.define('z');
+  await scene.proved(3_000);
+  nodes.data.set(1, structuredClone(nodes.data.get(3)!));
+  nodes.clones.set(1, { cloneId: 7, donor: 3 });
+  scene.write('other');
+  await scene.clock.pass(10 * MINUTE);
+  expect(scene.state.faults).toMatchObject([{ after: 1, upTo: 2, isActive: true }]);
 });
