@@ -35,6 +35,8 @@ export type Hopes = Readonly<{ trusted: readonly number[]; suspect: readonly num
 
 /** It lasts for one switchover. Meanwhile the check works without rests. */
 export class ProofWait implements Disposable {
+  /** At some time of the wait, only a repair could bring a successor. */
+  hasSeenRepair = false;
   readonly #p: Port;
   readonly #demand: Disposable;
   /** The position that the first wait has asked for. */
@@ -88,7 +90,9 @@ export class ProofWait implements Disposable {
 
   #isHopeless({ trusted, suspect }: Hopes): boolean {
     if (trusted.length > 0) return false;
-    return suspect.length === 0 || !['pending', 'repair'].includes(this.#p.verdict().kind);
+    const isRepaired = suspect.length > 0 && ['pending', 'repair'].includes(this.#p.verdict().kind);
+    this.hasSeenRepair ||= isRepaired;
+    return !isRepaired;
   }
 }
 

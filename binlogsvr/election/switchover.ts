@@ -193,7 +193,7 @@ export class Switchover {
     timeoutMs: number,
     proofMs = 0,
   ): Promise<Pick<Attempt, 'readyBy' | 'deadline'>> {
-    const { clock, state, self } = this.#p;
+    const { clock, state, self, succession } = this.#p;
     const { epoch } = state();
     const began = clock.now();
     const hopes = (): Hopes => {
@@ -206,7 +206,13 @@ export class Switchover {
     };
     const isOver = (): boolean => !state().open || state().epoch !== epoch;
     const readyMs = timeoutMs * READY_SHARE;
-    await proof.beforeDrain(hopes, began + (proofMs || readyMs), () => isOver() || this.#isCancelled());
+    const provedBy = began + (proofMs || readyMs);
+    const isOff = (): boolean => isOver() || this.#isCancelled();
+    await proof.beforeDrain(hopes, provedBy, isOff);
+    // A repaired node is trusted as soon as it has the copy, and its mysqld has yet to start.
+    const repaired = proof.hasSeenRepair ? hopes().trusted.map(nodeId) : [];
+    const hasStarted = (): boolean => repaired.some((node) => succession.wordOf(node, epoch)?.refusal === '');
+    if (repaired.length > 0) await succession.until(repaired, epoch, () => hasStarted() || isOff(), provedBy);
     if (isOver())
       throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master while it waited for the proof`);
     if (this.#isCancelled()) throw refused(`it was called off before the drain: ${CANCELLED}`);

@@ -235,6 +235,16 @@ describe('after DDL, a switchover', () => {
     expect(await trio.of(trio.service.switchover(2, 5000, { proofMs: 60_000 }))).toHaveProperty(field, value);
   });
 
+  test.each([0, 2])('to node %i also waits until the repaired node has started its mysqld', async (to) => {
+    answerAt(10);
+    Object.assign(trio.proved, { 2: 5, 3: 5 });
+    Object.assign(trio, { suspects: differ(2, 3), verdict: { kind: 'repair', right: [1], wrong: [2, 3] } });
+    trio.agents[2] = { role: 'recovering' };
+    at(10_000, () => Object.assign(trio, { suspects: differ(3) }));
+    at(25_000, () => Object.assign(trio.agents, { 2: { takesOver: 3 } }));
+    expect(await trio.of(trio.service.switchover(to, 5000, { proofMs: 60_000 }))).toMatchObject({ accepted: true });
+  });
+
   test.each([
     [0, true],
     [500, false],
