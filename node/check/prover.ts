@@ -259,13 +259,16 @@ export class Prover {
     try {
       const tables = await this.#riskyTables(master);
       // InnoDB opens a table to tell its last change, which could crash a damaged node.
-      const changed = tables.length === 0 || damage?.get(master.node)?.length ? [] : await master.changesAmong(tables);
+      const asked = tables.length === 0 ? [] : [master, ...replicas].filter(({ node }) => !damage?.get(node)?.length);
+      // A replica may have run a cascade that the master has not.
+      const changed = (await Promise.all(asked.map((reader) => reader.changesAmong(tables)))).flat();
       const wanted = changed
         .filter(({ bytes }) => bytes <= RISKY_BYTES_MAX)
         .sort((a, b) => b.changedMsAgo - a.changedMsAgo);
-      const tasks = wanted.map(({ schema, name }) =>
+      const requested = wanted.map(({ schema, name }) =>
         this.#queue.request({ schema, name }, nodes, { isLasting: false }),
       );
+      const tasks = [...new Set(requested)];
       this.#demanded = { demand, tasks, nodes };
     } catch (error) {
       // The first master of this release has yet to create the procedure.

@@ -23,7 +23,7 @@ export class FakeNodes {
   readonly data = new Map<number, Map<string, string[]>>();
   /** The definitions that are not the usual one, by `node table`. */
   readonly definitions = new Map<string, string>();
-  /** The tables that are being written all the time. */
+  /** The tables that are being written all the time. With `node table`, only that node writes it. */
   readonly busy = new Set<string>();
   /** The tables that have a stored generated column. */
   readonly risky = new Set<string>();
@@ -136,7 +136,7 @@ export class FakeNodes {
       changesAmong: async (asked) => {
         await work(asked.length * this.costs.surveyedMs);
         return asked
-          .filter(({ name }) => this.busy.has(name))
+          .filter(({ name }) => this.busy.has(name) || this.busy.has(`${node} ${name}`))
           .map((each) => ({ ...each, changedMsAgo: 0, bytes: (tables.get(each.name)?.length ?? 0) * 2_500_000 }));
       },
       describeAhead: async (asked) => {

@@ -197,6 +197,16 @@ it('a former master that differs is compared in the risky tables before it may b
   });
 });
 
+it('a switchover also has such a table compared if only a replica has run a cascade into it', async () => {
+  const scene = await settled({ child: 3 });
+  scene.nodes.risky.add('child');
+  scene.nodes.busy.add('2 child');
+  scene.nodes.set(2, 'child', 2, 'other');
+  using _ = scene.desk.demand();
+  await scene.until(() => scene.desk.isAnswered, 1_000, 10);
+  expect(scene.state.findings).toMatchObject([{ name: 'child', writers: [1] }]);
+});
+
 describe('after a failover without a proof', () => {
   async function failedOver(): Promise<Scene> {
     const scene = await settled({ other: 1 });
