@@ -19,6 +19,7 @@ import {
   sampleSql,
   wordsOf,
 } from './fulltext.ts';
+import { exactParts, isInexact } from './inexact-columns.ts';
 import { ER_PACKET_OVERFLOWED, type NodeReader, Obstacle, workMeter } from './node-reader.ts';
 import { Readability } from './readability.ts';
 import type { Snapshot } from './snapshot.ts';
@@ -61,9 +62,13 @@ export type ComparisonOptions = Readonly<{
   withVirtual?: boolean;
   /** The caller looks into all indexes on expressions itself. */
   withoutLookups?: boolean;
+  /** Columns are compared only as MySQL prints them, because a dump has no more (inexact-columns.ts). */
+  onlyAsShown?: boolean;
 }>;
 
 const AGAIN: Step = { needsSnapshot: true };
+/** The definitions look equal, but the exact values of some column differ. */
+const EXACT_VALUES = 'exact values';
 
 /**
  * Compares a table in steps: its definition, its rows in chunks in key order, and the indexes that can differ
@@ -101,6 +106,7 @@ export class Comparison {
   #indexes: readonly (FulltextIndex | string)[] = [];
   readonly #size = new ChunkSize();
   #omitsJson = false;
+  #onlyAsShown: boolean;
   #keylessBytes = 0;
   #obstacles = 0;
   #busySearches = 0;
@@ -111,6 +117,7 @@ export class Comparison {
     this.#options = options;
     this.#after = options.after ?? null;
     this.#isWhole = this.#after === null;
+    this.#onlyAsShown = options.onlyAsShown ?? false;
   }
 
   /** The key up to which the rows have been compared in full, or null if there is none to resume from. */
@@ -122,9 +129,10 @@ export class Comparison {
     return this.#stage === 'done';
   }
 
-  /** The table that the next snapshot has to lock, so that no DDL can pass for a difference in its rows. */
+  /** The table that the next snapshot has to lock, so that no DDL can pass for a difference in what is read from it. */
   get pinned(): Subject | null {
-    return this.#suspect?.range === undefined || this.readability.skipped !== null ? null : this.subject;
+    const wasRead = this.#suspect?.range !== undefined || this.#suspect?.stage === EXACT_VALUES;
+    return wasRead && this.readability.skipped === null ? this.subject : null;
   }
 
   /** The table was altered, so its definition is compared again before the rows go on. */
@@ -212,10 +220,15 @@ export class Comparison {
     return this.#judgeParts(objects, '', 'done');
   }
 
-  #judgeParts(parts: ReadonlyMap<number, Definition>, prefix: string, next: Aspect | 'done'): Step {
-    const values = textsOf(parts, (each) => JSON.stringify([...each]));
+  #judgeParts(
+    parts: ReadonlyMap<number, Definition>,
+    prefix: string,
+    next: Aspect | 'done',
+    stage = 'definition',
+  ): Step {
+    const values = textsOf(parts, partsText);
     const groups = groupsOf(values);
-    if (groups.length > 1 && !this.#isConfirmed('definition')) return AGAIN;
+    if (groups.length > 1 && !this.#isConfirmed(stage)) return AGAIN;
     this.#suspect = null;
     this.#stage = next;
     this.outcome.set('definition', groups);
@@ -246,11 +259,27 @@ export class Comparison {
     const hashed = this.#options.withVirtual ? asStored(table) : table;
     if (this.#stage === 'rows') return this.#chunk(snapshot, this.#omitsJson ? withoutJson(hashed) : hashed);
     if (this.#stage === 'fulltext') return this.#fulltext(snapshot, table);
-    const definitions = await onAll(this.#ofSameSeries(readers), (reader) => reader.definition(table));
-    const { fulltext = [], dependent = [] } = definitions.get(readers[0].node) ?? {};
+    return this.#definition(this.#ofSameSeries(readers), table);
+  }
+
+  async #definition(readers: Snapshot['readers'], table: Table): Promise<Step> {
+    const definitions = await onAll(readers, (reader) => reader.definition(table));
+    const { fulltext = [], dependent = [], columns = [] } = definitions.get(readers[0].node) ?? {};
     this.#indexes = this.#options.withoutLookups ? fulltext : [...fulltext, ...dependent];
     const parts = new Map([...definitions].map(([node, { parts }]) => [node, parts]));
-    return this.#judgeParts(parts, 'its definition differs: ', 'rows');
+    const prefix = 'its definition differs: ';
+    const inexact = this.#onlyAsShown ? [] : columns.filter(isInexact);
+    if (inexact.length === 0 || groupsOf(textsOf(parts, partsText)).length > 1)
+      return this.#judgeParts(parts, prefix, 'rows');
+    try {
+      const exact = await onAll(readers, (reader) => exactParts(reader, table, inexact));
+      return this.#judgeParts(exact, prefix, 'rows', EXACT_VALUES);
+    } catch (error) {
+      if (!(error instanceof Obstacle && error.kind === 'refused')) throw error;
+      // A setting can forbid these statements, so only the rows tell whether a node can read the table.
+      this.#onlyAsShown = true;
+      return AGAIN;
+    }
   }
 
   /** The table was dropped, or some node lacks it or has other columns, so that its rows cannot be compared. */
@@ -352,6 +381,8 @@ export class Comparison {
     return { mismatch };
   }
 }
+
+const partsText = (parts: Definition): string => JSON.stringify([...parts]);
 
 const asStored = (table: Table): Table => ({
   ...table,

@@ -123,6 +123,18 @@ export function dependentIndexes(rows: readonly Row[]): readonly string[] {
   return [...new Set(dependentParts(parts).flatMap(({ part }) => (part.kind === 'index' ? part.name : [])))];
 }
 
+/** `type` is as in COLUMN_TYPE, and `literal` is the default, or '' if there is none or it is an expression. */
+export type ShownColumn = Readonly<{ name: string; type: string; literal: string }>;
+
+export function shownColumns(rows: readonly Row[]): readonly ShownColumn[] {
+  return rows
+    .filter(({ kind }) => kind === 'column')
+    .map(({ name, facts }) => {
+      const [type = '', , , given = '', extra = ''] = (JSON.parse(String(facts)) as readonly unknown[]).map(plainText);
+      return { name: String(name), type, literal: extra.includes('DEFAULT_GENERATED') ? '' : given };
+    });
+}
+
 /** Some versions of MySQL take the dictionary's longer texts for bytes, which JSON encodes. */
 function plainText(value: unknown): string {
   const [, encoded] = /^base64:type\d+:(.*)$/s.exec(String(value)) ?? [];

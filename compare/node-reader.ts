@@ -18,6 +18,8 @@ import {
   dependentIndexes,
   fulltextIndexes,
   objectsOf,
+  type ShownColumn,
+  shownColumns,
 } from './definition.ts';
 import {
   bySchema,
@@ -111,6 +113,14 @@ const OBSTACLES: Readonly<Record<number, Obstacle['kind']>> = {
 };
 /** The server is shutting down or going offline, or has ended the session. */
 const SESSION_ENDED: ReadonlySet<number> = new Set([1053, 1317, 1927, 3032, 3169, 4031]);
+
+/** `dependent` names the indexes whose entries depend on the session. */
+type TableDefinition = Readonly<{
+  parts: Definition;
+  fulltext: readonly FulltextIndex[];
+  dependent: readonly string[];
+  columns: readonly ShownColumn[];
+}>;
 
 export type ReaderOptions = Readonly<{
   security: Security;
@@ -336,19 +346,19 @@ export class NodeReader {
     return known?.table ?? shapeIn({ schema, name }, await this.#askDictionary(shapeSql({ schema, names: [name] })));
   }
 
-  async definition({
-    schema,
-    name,
-  }: Subject): Promise<
-    Readonly<{ parts: Definition; fulltext: readonly FulltextIndex[]; dependent: readonly string[] }>
-  > {
+  async definition({ schema, name }: Subject): Promise<TableDefinition> {
     const known = this.#described.get(subjectKey({ schema, name }));
     const [rows = [], warnings] =
       known === undefined
         ? await this.#askDictionary([definitionSql({ schema, names: [name] }), 'SHOW WARNINGS'])
         : [known.definition];
     this.#requireWholeValues(warnings);
-    return { parts: definitionOf(rows), fulltext: fulltextIndexes(rows), dependent: dependentIndexes(rows) };
+    return {
+      parts: definitionOf(rows),
+      fulltext: fulltextIndexes(rows),
+      dependent: dependentIndexes(rows),
+      columns: shownColumns(rows),
+    };
   }
 
   /** The objects of one of OBJECT_KINDS. */

@@ -62,6 +62,7 @@ class TableProof {
       obstaclesMax: OBSTACLES_MAX,
       withVirtual,
       withoutLookups: true,
+      onlyAsShown: true,
     });
   }
 

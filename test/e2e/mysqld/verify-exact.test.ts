@@ -1,7 +1,9 @@
 // Compares two real servers whose data or settings differ in small ways.
 
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { SMALLEST_CHANGES } from '../../support/differential/smallest-changes.ts';
+import { testMysqlInstall } from '../../support/mysqld.ts';
 import { type Compared, compared, ReadServer } from '../../support/read-server.ts';
 
 let first: ReadServer;
@@ -46,6 +48,43 @@ test('a row that is longer than max_allowed_packet is compared, and so is a prim
   expect(await compare('wide')).toMatchObject(EQUAL);
   await second.admin.query('UPDATE wide SET my_row_id = 2');
   expect((await compare('wide')).aspects).toEqual(['rows']);
+});
+
+/** Gives an empty table another column on each server, and compares it. */
+async function compareColumns(ours: string, theirs: string): Promise<Compared> {
+  await onBoth('DROP TABLE IF EXISTS own');
+  const others = "id INT PRIMARY KEY, f FLOAT DEFAULT 1.5, g FLOAT DEFAULT (id / 3), h FLOAT, e ENUM('why?', 'it''s')";
+  await first.admin.query(`CREATE TABLE own (${others}, \`v\`\`1\` ${ours})`);
+  await second.admin.query(`CREATE TABLE own (${others}, \`v\`\`1\` ${theirs})`);
+  return await compare('own');
+}
+const OTHER_DEFINITION = { aspects: ['definition'], comparison: { skipped: null } };
+
+test.each(['FLOAT', 'FLOAT NOT NULL', 'FLOAT UNSIGNED ZEROFILL INVISIBLE'])(
+  'a default of %s that differs only beyond the digits that MySQL prints is found',
+  async (type) => {
+    await second.admin.query(ODD_SETTINGS);
+    expect(await compareColumns(`${type} DEFAULT 1.2345678`, `${type} DEFAULT 1.2345678`)).toMatchObject(EQUAL);
+    expect(await compareColumns(`${type} DEFAULT 1.2345678`, `${type} DEFAULT 1.23457`)).toMatchObject(
+      OTHER_DEFINITION,
+    );
+  },
+);
+
+test.each(['ENUM', 'SET'])('an emoji that a member of an %s has lost is found without a row', async (type) => {
+  const listOf = (last: string): string =>
+    `${type}('a''', 'b\\\\', ${Array.from({ length: 61 }, (_, i) => `'?${i}'`)}, '${last}') NOT NULL`;
+  await second.admin.query(ODD_SETTINGS);
+  expect(await compareColumns(listOf('👍'), listOf('👍'))).toMatchObject(EQUAL);
+  const showsMembers = atLeast(parseMysqlVersion(testMysqlInstall().version)!, [9, 7, 0]);
+  expect(await compareColumns(listOf('👍'), listOf('?'))).toMatchObject(showsMembers ? OTHER_DEFINITION : EQUAL);
+});
+
+test('a server that refuses to show the exact members is compared in all else', async () => {
+  await second.admin.query("SET GLOBAL init_connect = 'SET cte_max_recursion_depth = 0'");
+  expect(await compareColumns('INT', 'INT')).toMatchObject(EQUAL);
+  await second.admin.query('INSERT INTO own (id) VALUES (1)');
+  expect((await compare('own')).aspects).toEqual(['rows']);
 });
 
 test('a JSON value or a routine that MySQL cannot print is reported as not compared', async () => {

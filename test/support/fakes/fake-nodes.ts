@@ -152,6 +152,7 @@ export class FakeNodes {
           parts: new Map([['options', this.definitions.get(`${node} ${name}`) ?? '']]),
           fulltext: [],
           dependent: [],
+          columns: [],
         };
       },
       table: async ({ name }) => (tables.has(name) ? tableOf('s', name, [id], [{ name: 'id', part: null }]) : null),
