@@ -1,4 +1,4 @@
-/** Lists the tables whose rows MySQL can replicate wrongly without an error (docs/LIMITS.md). */
+/** Lists the tables whose rows MySQL can replicate wrongly without an error (mysql/REPLICATION-FAULTS.md). */
 import { type Subject, subjectText } from '../base/check/check-state.ts';
 import { logsCascades } from '../mysql/restrictions/mysql-settings.ts';
 import { CASCADE_SWITCHES } from '../mysqld/accounts/describe-procedure.ts';

@@ -80,7 +80,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     await cluster.requireNoAlarm();
   });
 
-  test('the cases that LIMITS.md lists as replicated wrongly are found, and dropping the tables ends the alarms', async () => {
+  test('statements that MySQL replicates wrongly are found, and dropping the tables ends the alarms', async () => {
     await cluster.keepDifferences(/^(l\.|plugins$)/);
     await sql(`CREATE DATABASE l; USE l;
       CREATE TABLE a_stopwords_off (id INT PRIMARY KEY, v TEXT); INSERT INTO a_stopwords_off VALUES (1, 'about this');

@@ -110,14 +110,14 @@ const groups = Array.from({ length: Math.ceil(SCHEMAS / GROUP) }, (_, i) => [
   FIRST_SEED + Math.min(SCHEMAS, (i + 1) * GROUP) - 1,
 ]) as [number, number][];
 
-test('the wide scenarios have every kind of ALTER, and leave out only what LIMITS.md lists', () => {
+test('the wide scenarios have every kind of ALTER, and leave out only the known faults', () => {
   expect(lists.variables.size).toBeGreaterThan(90);
   expect(lists.functions.length).toBeGreaterThan(200);
   expect(lists.tableOptions.length).toBeGreaterThan(30);
   expect(lists.kindsOfAlter.length).toBeGreaterThan(40);
   const clauses = allClauses(lists).join();
   expect(lists.kindsOfAlter.filter((words) => !clauses.includes(words))).toEqual([]);
-  const rows = readFileSync(new URL('../../../docs/LIMITS.md', import.meta.url), 'utf8')
+  const rows = readFileSync(new URL('../../../mysql/REPLICATION-FAULTS.md', import.meta.url), 'utf8')
     .match(/^\|.*/gm)
     ?.join('\n');
   for (const { limit } of KNOWN_DIFFERENCES) expect(rows).toContain(limit);

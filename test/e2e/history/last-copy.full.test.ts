@@ -70,7 +70,7 @@ test('data that is moved back during a re-clone is not erased', async () => {
 
 test('a log at its cap keeps what only the master has executed, although a replica has begun to clone', async () => {
   const master = await cluster.healthyMaster();
-  // The replicas create this table with another character set, and cannot apply its rows (docs/LIMITS.md).
+  // The replicas create this table with another character set, and cannot apply its rows (mysql/REPLICATION-FAULTS.md).
   await cluster.sql(
     master.rw,
     'USE d; CREATE TEMPORARY TABLE tmp (id INT PRIMARY KEY, v VARCHAR(100)) CHARSET latin1; CREATE TABLE t LIKE tmp',

@@ -56,7 +56,7 @@ export class OddSession implements Disposable {
 
   /** The server encodes the letters, so the test does not share the product's idea of a character set. */
   async #drawLetters(): Promise<void> {
-    // MySQL's tables for these character sets differ from the usual ones in some foreign letters (docs/LIMITS.md).
+    // MySQL has unusual codes for some foreign letters in these character sets (mysql/REPLICATION-FAULTS.md).
     const ranges = ['big5', 'sjis', 'cp932'].includes(this.#charset) ? [IDEOGRAPHS] : RANGES;
     const points = ranges.flatMap(([from, to]) =>
       Array.from({ length: 30 }, () => from! + this.random.below(to! - from!)),

@@ -28,7 +28,7 @@ export function scenarioOf(seed: number, applier?: string): Scenario {
     Array.from({ length: STRETCH }, (_, i) => transaction(random, schema, `x${seed}_${stretch}_${i}`, isPlain)),
   );
   if (!hasRing(schema.setup)) return { setup: schema.setup, transactions, sessions: 4 };
-  // No order of deletes lets a replica remove two rows that cascade to each other (docs/LIMITS.md).
+  // No order of deletes lets a replica remove two rows that cascade to each other (mysql/REPLICATION-FAULTS.md).
   const fromOneTable = (sql: string): string => sql.replaceAll(/ (x, y|y, x) FROM /g, ' y FROM ');
   return {
     setup: schema.setup.map(fromOneTable),

@@ -31,7 +31,7 @@ const EXTRAS = [
   'KEY ((b + 1))',
   'KEY (s(3))',
   'FULLTEXT (s)',
-  // No replica can find a row of a table whose first index is spatial (docs/LIMITS.md).
+  // No replica can find a row of a table whose first index is spatial (mysql/REPLICATION-FAULTS.md).
   'g POINT AS (POINT(LENGTH(s), IFNULL(b, 0))) STORED NOT NULL SRID 0, KEY (b), SPATIAL KEY (g)',
   'j JSON AS (JSON_ARRAY(LENGTH(s), IFNULL(b, 0))) STORED, KEY ((CAST(j AS UNSIGNED ARRAY)))',
   'ts TIMESTAMP(6) NULL DEFAULT CURRENT_TIMESTAMP(6) ON UPDATE CURRENT_TIMESTAMP(6)',
@@ -40,7 +40,7 @@ const EXTRAS = [
 
 const VIRTUAL_INDEX = /VIRTUAL, (KEY|UNIQUE)|KEY \(\(/;
 
-/** An older applier confuses rows of a table that has a functional index and no primary key (docs/LIMITS.md). */
+/** An older applier confuses rows of a table that has a functional index and no primary key (mysql/REPLICATION-FAULTS.md). */
 const confusesRows = (version: string): boolean => !atLeast(parseMysqlVersion(version) as MysqlVersion, [9, 7, 0]);
 const FUNCTIONAL_INDEX = /KEY \(\(/;
 
@@ -66,7 +66,7 @@ function foreignKey(random: Prng, tables: readonly string[], updatesCascade: boo
   const child = random.below(tables.length);
   const parent = child > 0 && random.chance(2, 3) ? tables[child - 1] : random.pick(tables);
   const column = random.pick(['a', 'a', 'b', 'id']);
-  // Only b is set to NULL. It has one foreign key at most, and none refers to it (docs/LIMITS.md).
+  // Only b is set to NULL. It has one foreign key at most, and none refers to it (mysql/REPLICATION-FAULTS.md).
   const [name, rules] = column === 'b' ? [`${tables[child]}_b`, [...RULES, 'SET NULL', 'SET NULL']] : ['', RULES];
   const actions = `ON DELETE ${random.pick(rules)} ON UPDATE ${updatesCascade ? random.pick(rules) : 'RESTRICT'}`;
   const references = `REFERENCES ${parent} (${random.pick(['id', 'id', 'id', 'id', 'a'])})`;
@@ -79,7 +79,7 @@ function trigger(random: Prng, tables: readonly string[], name: string): string 
   const row = event === 'DELETE' ? 'OLD' : 'NEW';
   const others = tables.filter((each) => each !== on);
   const body = Array.from({ length: 1 + random.below(2) }, () => change(random, others, [`${row}.id`, `${row}.a`]));
-  // One that changes the parent of the row that is about to be updated makes MySQL log a wrong row (docs/LIMITS.md).
+  // One that changes the parent of the row that is about to be updated makes MySQL log a wrong row (mysql/REPLICATION-FAULTS.md).
   const time = event === 'UPDATE' ? 'AFTER' : random.pick(['BEFORE', 'AFTER']);
   const handler = random.chance(1, 4) ? 'DECLARE CONTINUE HANDLER FOR 1062, 1451, 1452 BEGIN END; ' : '';
   return `CREATE TRIGGER ${name} ${time} ${event} ON ${on} FOR EACH ROW

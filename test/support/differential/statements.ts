@@ -112,7 +112,7 @@ export function transaction(random: Prng, schema: Tables, name: string, isPlain:
     plain,
     () => ['BEGIN', ...changes(), 'SAVEPOINT p', ...changes(), 'ROLLBACK TO p', ...changes(), 'COMMIT'],
     onePhase,
-    // Beside a prepared transaction, a change of a table without a primary key can block a replica (docs/LIMITS.md).
+    // Beside a prepared transaction, a change of a table without a primary key can block a replica (mysql/REPLICATION-FAULTS.md).
     isKeyed ? twoPhases : onePhase,
   ])();
   if (random.chance(1, 2)) return statements;

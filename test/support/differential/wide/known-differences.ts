@@ -1,4 +1,4 @@
-// What the wide scenarios leave out. Each entry names the row of docs/LIMITS.md that says what would go wrong.
+// What the wide scenarios leave out. Each entry names its row of mysql/REPLICATION-FAULTS.md.
 
 export type KnownDifference = Readonly<{
   /** Some words of that row. */
@@ -13,7 +13,7 @@ export type KnownDifference = Readonly<{
   besideStatement?: true;
 }>;
 
-const OF_ROWS = 'An expression in a stored generated column, a check or an index depends on a session';
+const OF_ROWS = 'An expression in a stored generated column or a check depends on a session';
 /** The generator puts these marks around every expression that a table keeps. */
 const inExpression = (source: string): RegExp => new RegExp(`/\\*\\(\\*/.*(${source}).*/\\*\\)\\*/`);
 
