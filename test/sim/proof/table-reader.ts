@@ -88,6 +88,7 @@ class TableReader implements Partial<NodeReader> {
       parts: new Map([['options', textOf(this.#cells, name, DEFINITION)]]),
       fulltext: [],
       dependent: [],
+      columns: [],
     }));
   readonly bound: NodeReader['bound'] = async ({ name }, after) =>
     chunkAfter(after) + 1 < (TABLES[name] ?? 0) ? [String(chunkAfter(after) + 1)] : null;
