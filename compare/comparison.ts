@@ -460,8 +460,9 @@ async function search(
   ]);
   const rows = Number(counted?.['n']);
   const isLarge = rows > SEARCHED_ROWS_MAX;
+  const hasParser = String(shown?.['Create Table']).includes('WITH PARSER');
   // With another parser a word is searched as a phrase, for which MySQL collects all matches first.
-  if (isLarge && String(shown?.['Create Table']).includes('WITH PARSER')) return 'too large';
+  if (isLarge && hasParser) return 'too large';
   const sample = (await master.read(table, sampleSql(table, index, rows))).flat();
   const { common, covering } = wordsOf(sample.map(({ text }) => String(text)));
   const searches = [STOPWORDS, ...common.map((word) => [word])];
@@ -485,7 +486,8 @@ async function search(
       : `its FULLTEXT index ${name} finds ${got} rows where the others find ${expected}`;
   };
   const stopwords = textsOf(found, ({ missed }) => String(missed.includes(STOPWORDS)));
-  return groupsOf(stopwords).length > 1
+  // Another parser finds parts of a stopword in other words, so a hit does not show which list the index has.
+  return !hasParser && groupsOf(stopwords).length > 1
     ? { aspect: 'fulltext', isExact: true, values: stopwords, what }
     : { aspect: 'fulltext', values, what };
 }
