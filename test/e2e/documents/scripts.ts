@@ -109,9 +109,10 @@ export const EXAMPLES: readonly Step[] = [
     phxsql disk drop shop.old_visits --yes
     phxsql config set server.refuse_writes_when_full=false
     phxsql config unset server.refuse_writes_when_full
+    phxsql config set check.repair=off
     phxsql config set split.reads=replicas
     phxsql account http show`),
-  aside('phxsql config unset split.reads'),
+  aside('phxsql config unset split.reads check.repair'),
   aside("phxsql sql -e 'DROP DATABASE shop'"),
   aside('umask 077 && openssl rand -hex 16 > debezium.password && openssl rand -hex 16 > cache.password'),
   ...plain(`
@@ -139,6 +140,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql doctor --json | jq '.[] | select(.level != "ok")'
     phxsql log level debug --node 2 --process agent
     phxsql log level info
+    phxsql switchover --timeout 3600
     phxsql switchover`),
   // Refused if it is the master already.
   aside('phxsql switchover 3 || true'),
