@@ -30,6 +30,7 @@ it('does not widen a fault when a pass finds its difference again between two re
   await scene.proved(3_000);
   nodes.data.set(1, structuredClone(nodes.data.get(3)!));
   nodes.clones.set(1, { cloneId: 7, donor: 3 });
+  nodes.starts.set(1, { id: 7, position: nodes.position });
   scene.write('other');
   await scene.clock.pass(10 * MINUTE);
   expect(scene.state.faults).toMatchObject([{ after: 1, upTo: 2, isActive: true }]);
