@@ -44,7 +44,7 @@ export async function writersOf(source: Source, { after, subjects }: WritersRequ
 
 const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
 
-/** It errs on the side of a write. A statement counts if it has a table's name anywhere. */
+/** It errs on the side of a write. A statement counts if it has a table's name anywhere, and names or uses its schema. */
 function mayWrite(event: Buffer, subjects: readonly Subject[]): boolean {
   const type = typeOfEvent(event);
   if (type === EVENT_TYPE.TABLE_MAP) {
@@ -59,7 +59,9 @@ function mayWrite(event: Buffer, subjects: readonly Subject[]): boolean {
   if (ddlIn(event) === null) return false;
   const { kind, tables = [] } = definitionIn(event) ?? {};
   if (kind) return subjects.some(({ schema, name }) => schema === '' && name === kind);
-  const words = tokensOfQuery(readQueryWithStatus(event.subarray(0, -EVENT_CRC_BYTES))).map(({ text }) => text);
-  const names = [...tables.map(({ name }) => name), ...words];
-  return subjects.some(({ schema, name }) => schema !== '' && names.some((each) => isSame(each, name)));
+  const query = readQueryWithStatus(event.subarray(0, -EVENT_CRC_BYTES));
+  const words = tokensOfQuery(query).map(({ text }) => text);
+  const names = [query.schema, ...tables.flatMap(({ schema, name }) => [schema, name]), ...words];
+  const has = (name: string): boolean => names.some((each) => isSame(each, name));
+  return subjects.some(({ schema, name }) => schema !== '' && has(schema) && has(name));
 }

@@ -18,11 +18,17 @@ const event = (type: number, ...body: (Buffer | string)[]) =>
 const query = (sql: string) => event(EVENT_TYPE.QUERY, Object.assign(Buffer.alloc(13), { 8: 1 }), `s\0${sql}`);
 const tableMap = (name: string) => event(EVENT_TYPE.TABLE_MAP, Buffer.alloc(8), `\x01s\0\x01${name}\0`);
 
-function randomLog(random: Prng) {
+const members = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
+
+function ledLog() {
   const log = new MemoryLog();
-  const members = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
   log.apply({ kind: 'baseline', node: nodeId(1), gtidSet: `${UUID}:1-${BASELINE}`, members, logVersion: 5 });
   log.apply({ kind: 'elect', node: nodeId(1), basedOnEpoch: epochOf(0), executedUpTo: instanceId(1) });
+  return log;
+}
+
+function randomLog(random: Prng) {
+  const log = ledLog();
   const written: { position: number; master: number; table: string; defines: boolean }[] = [];
   const samples = [log.state];
   const ddlEvery = random.pick([3, 200]);
@@ -111,4 +117,27 @@ test.each(SEEDS)('each master that has written a table is named with its first w
   }
   const wanted = written.filter(({ table, position }) => table === 'a' && position > Math.max(after, purged));
   expect(firsts(found)).toEqual(firsts(wanted.map(({ master, position }) => ({ node: master, position }))));
+});
+
+test.each([
+  ['ALTER TABLE a ADD n INT', 's', true],
+  ['ALTER TABLE a ADD n INT', 'tenant', false],
+  ['ALTER TABLE tenant.a ADD n INT', 'tenant', true],
+  ['ALTER TABLE `Tenant`.b EXCHANGE PARTITION p WITH TABLE `Tenant`.a', 'tenant', true],
+  ['RENAME TABLE b TO tenant.a', 'tenant', true],
+  ['ALTER TABLE tenant.b ADD n INT', 'tenant', false],
+])('in schema s, "%s" counts as a write of %s.a: %s', async (sql, schema, counts) => {
+  const log = ledLog();
+  const sample = { state: log.state };
+  const events = query(sql);
+  const item = { kind: 'part', gtid: `${UUID}:11`, first: true, last: true, crc: crc32(events), events } as const;
+  log.apply({ kind: 'append', epoch: log.state.epoch, follows: log.state.appendSeq, items: [item] });
+  const source: Source = {
+    state: log.state,
+    sampleFor: async () => sample,
+    sampleWhile: async () => sample.state,
+    readLog: (from) => log.readLog(from, 1000),
+  };
+  const { writers } = await writersOf(source, { after: BASELINE, subjects: [{ schema, name: 'a' }] });
+  expect(writers).toEqual(counts ? [{ node: 1, position: 11 }] : []);
 });
