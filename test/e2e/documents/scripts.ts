@@ -477,6 +477,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/logical-copy.ts', /data MiB/),
   until('node test/bench/probes/archive-replay.ts', /times as fast/),
   until('node test/bench/probes/check.ts load', /load average/),
+  { ...until('node test/bench/probes/proof.ts', /the check: migration/), timeoutMs: 900_000 },
   until('node test/bench/probes/distant-verify.ts', /load average/),
   until('node test/bench/probes/restore-table.ts', /Loading \d+ MB/),
   until('node test/bench/probes/memory.ts', /The run takes/),
