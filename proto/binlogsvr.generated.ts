@@ -1487,6 +1487,7 @@ export interface Trust {
   'suspects': (Suspect)[];
   'unlike': (number)[];
   'unproved': (number)[];
+  'unlikeIfStopped': (number)[];
 }
 
 export interface Turn {

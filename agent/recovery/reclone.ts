@@ -520,7 +520,8 @@ export class Recloner {
   ): Promise<DonorChoice> {
     const choice = await this.#findDonor(context, terms, holdsData);
     const { trust, master = 0 } = context.views.lastView ?? {};
-    const differs = choice.donor === null && barredDonors({ terms, trust }).includes(master);
+    const barred = barredDonors({ terms, trust, blockedAt: this.#blockedAt });
+    const differs = choice.donor === null && barred.includes(master);
     this.#waitsFor = differs ? 'operator' : '';
     if (differs) {
       const text = `it keeps its data, which may be the only right copy: ${choice.refusal}`;
@@ -579,12 +580,13 @@ export class Recloner {
   }
 }
 
-/** Data that is only behind may be erased. Suspect data may be the only right copy, so it counts as diverged. */
+/** Data that is only behind may be erased. Suspect data and uncompared DDL may be the only right copy, so they count as diverged. */
 async function kindOf(context: AgentContext, cause: RecloneCause): Promise<RecloneKind> {
   if (cause.kind !== 'behind') return cause.kind === 'slowReplay' ? 'empty' : 'diverged';
   if (await isEmpty(context)) return 'empty';
   const { lastView } = context.views;
-  return lastView !== null && ownSuspicion(lastView) !== '' ? 'diverged' : 'behind';
+  if (lastView === null) return 'behind';
+  return ownSuspicion(lastView) !== '' || lastView.trust?.unlikeIfStopped?.length ? 'diverged' : 'behind';
 }
 
 /** True if mysqld has neither transactions nor user schemas. */

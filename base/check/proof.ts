@@ -40,6 +40,13 @@ export function provedUpTo({ check, master, attachedOf }: ProofFacts, node: numb
   return Math.min(...[node, master].map((each) => recordedUpTo(check.proof?.nodes[each], attachedOf(each))));
 }
 
+/** Says whether an unproved node may have run that DDL as master. The master of `epoch` may have yet to find that out. */
+export const mayBeAuthor = (
+  check: Pick<CheckState, 'epoch' | 'masters' | 'proof'>,
+  epoch: number,
+  node: number,
+): boolean => (check.epoch === epoch ? (check.proof?.authors ?? []) : check.masters).includes(node);
+
 const NAMED_MAX = 5;
 
 /** Such as "shop.orders, views and 12 more". */

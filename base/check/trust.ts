@@ -32,6 +32,11 @@ export type Trust = Readonly<{
   unlike: readonly number[];
   /** The nodes that have yet to be compared with the master (proof.ts). That alone does not make them suspect. */
   unproved: readonly number[];
+  /**
+   * These count as `unlike` if this node cannot apply a transaction. It has run DDL as master, and has not been compared
+   * in that yet, so it may have the only right copy.
+   */
+  unlikeIfStopped?: readonly number[];
 }>;
 
 export const FULL_TRUST: Trust = { suspects: [], unlike: [], unproved: [] };

@@ -2,7 +2,7 @@
 
 import { runTask } from '../../base/background.ts';
 import { instanceId, type NodeId } from '../../base/brands.ts';
-import { type Attached, provedUpTo } from '../../base/check/proof.ts';
+import { type Attached, mayBeAuthor, provedUpTo } from '../../base/check/proof.ts';
 import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -103,16 +103,19 @@ export class Membership {
   get trust(): Trust {
     const { self, state, hello, hellos } = this.#port;
     const nodes = [hello(), ...hellos()];
-    const { findings } = loggedCheck(state());
+    const check = loggedCheck(state());
+    const { findings } = check;
     const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
     const unproved = members.filter((node) => this.provedUpTo(node, nodes) < state().definedAt);
+    const isAuthor = unproved.includes(self) && mayBeAuthor(check, state().epoch, self);
+    const asAuthor = isAuthor && { unlikeIfStopped: members.filter((node) => node !== self) };
     // Every view asks, and there is hardly ever anything to weigh.
     if (findings.length === 0 && !nodes.some(({ runs }) => runs?.unreadable || runs?.damaged || runs?.unlogged))
-      return unproved.length === 0 ? FULL_TRUST : { ...FULL_TRUST, unproved };
+      return unproved.length === 0 ? FULL_TRUST : { ...FULL_TRUST, unproved, ...asAuthor };
     const reports = nodes.flatMap(({ node, runs }) =>
       runs?.mysql ? [{ ...runs, node, unreadable: runs.unreadable === true }] : [],
     );
-    return trustOf({ self, members, master: state().master, findings, reports, unproved });
+    return { ...trustOf({ self, members, master: state().master, findings, reports, unproved }), ...asAuthor };
   }
 
   /** Returns the position up to which that node has been compared with the master. */

@@ -130,8 +130,10 @@ export function chooseDonor(question: DonorQuestion): DonorChoice {
 }
 
 /** The nodes whose data may not replace this node's, because it is known to differ. */
-export function barredDonors({ trust, terms }: Pick<DonorQuestion, 'trust' | 'terms'>): readonly number[] {
-  return terms?.mayDiffer || !ruleHolds('differing-data-is-kept') ? [] : (trust?.unlike ?? []);
+export function barredDonors(question: Pick<DonorQuestion, 'trust' | 'terms' | 'blockedAt'>): readonly number[] {
+  const { trust, terms, blockedAt } = question;
+  if (!trust || terms?.mayDiffer || !ruleHolds('differing-data-is-kept')) return [];
+  return blockedAt ? [...trust.unlike, ...(trust.unlikeIfStopped ?? [])] : trust.unlike;
 }
 
 /** Returns why that node's data is not copied, or ''. A trusted node that is only away is waited for. */
