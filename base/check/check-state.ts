@@ -104,8 +104,8 @@ export type ProofState = Readonly<{
   unreviewed?: readonly number[] | undefined;
 }>;
 
-/** These nodes differed in the subject, and were re-cloned. */
-export type Repaired = Subject & Readonly<{ nodes: readonly number[]; at: number }>;
+/** These nodes differed in the subject, and were re-cloned. `equal` holds once that difference has ended. */
+export type Repaired = Subject & Readonly<{ nodes: readonly number[]; at: number; equal?: Equality | undefined }>;
 
 export type EndedPass = Tally & Readonly<{ endedAt: number; differences: number }>;
 

@@ -48,18 +48,22 @@ export class Origins {
       tracedUpTo: position,
       tracedIn: epoch,
     });
+    const isSame = (each: Subject): boolean => subjectKey(each) === subjectKey(subject);
     const since = differing.map((node) => task?.since.get(node) ?? ANY);
     if (task !== undefined && !since.includes(ANY)) {
       const after = Math.min(...since);
       // A later write may be the cause, unless the node has only caught up on a statement that others were repaired for.
-      const upTo = state.repaired?.some((each) => subjectKey(each) === subjectKey(subject)) ? task.last : position;
+      const upTo = state.repaired?.some(isSame) ? task.last : position;
       if (task.lastOfOthers <= after) return { ...own(after), upTo };
       const authors = [...task.authors].filter(([node, last]) => node !== 0 && last > after);
       const writers = authors.map(([node, last]) => writerOf(node, last, state));
       return { after, upTo, writers, tracedUpTo: after };
     }
-    const known = [this.equal.get(subjectKey(subject)), state.equal];
-    const equal = known.find((each) => groups.flat().every((node) => each?.nodes.includes(node)));
+    const repair = disputesIn(state.findings).some(isSame) ? undefined : state.repaired?.find(isSame);
+    const [equal] = [this.equal.get(subjectKey(subject)), repair?.equal, state.equal]
+      .filter((each) => each !== undefined)
+      .filter(({ nodes }) => groups.flat().every((node) => nodes.includes(node)))
+      .sort((a, b) => b.position - a.position);
     const after = equal?.position ?? 0;
     return equal?.epoch === epoch ? own(after) : { after, upTo: position, writers: [], tracedUpTo: after };
   }

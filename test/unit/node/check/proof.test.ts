@@ -326,6 +326,20 @@ describe('a repaired difference', () => {
     expect(scene.verdict.kind).toBe('operator');
   });
 
+  it('is dated after its repair when it comes back under the next master, which alone has written it', async () => {
+    const scene = await repaired();
+    scene.nodes.risky.add('z');
+    scene.nodes.busy.add('z');
+    const { position } = scene.nodes;
+    scene.elect(2);
+    scene.write('z');
+    for (const node of [1, 3]) scene.nodes.set(node, 'z', 0, 'other');
+    using _ = scene.desk.demand();
+    await scene.until(() => scene.verdict.kind === 'operator');
+    expect(scene.verdict).toMatchObject({ why: 's.z differs again after the repair of node 3' });
+    expect(scene.state.faults?.at(-1)).toMatchObject({ after: position });
+  });
+
   it('is left to an operator when it comes back, and spoils every replay until it ends', async () => {
     const scene = await repaired();
     scene.write('z');
