@@ -30,6 +30,8 @@ const RENEW_MS = 15_000;
 const CLAIM_MS = 60_000;
 const RETRY_MS = 600_000;
 const TARGET_MS_MAX = 60_000;
+/** For this long the status says that the target has lost its backups. */
+const VANISHED_MS = 24 * 3_600_000;
 
 export type BackupSummary = Readonly<{
   id: string;
@@ -68,9 +70,16 @@ export class ScheduledBackups {
   #claim: Readonly<{ text: string; seenAt: number }> | null = null;
   /** The cluster's faults when this node began its last backup that succeeded. */
   #backedUpAfter: readonly Fault[] | undefined;
+  #vanished: Readonly<{ id: string; at: number }> | null = null;
 
   constructor(port: ScheduledBackupsPort) {
     this.#port = port;
+  }
+
+  /** The id of the newest backup that the target had before it was found without any. Pruning never leaves it so. */
+  get vanished(): string | undefined {
+    const { id, at = 0 } = this.#vanished ?? {};
+    return this.#port.clock.now() - at < VANISHED_MS ? id : undefined;
   }
 
   /** Whether the archive lacks transactions that follow the newest backup. */
@@ -150,8 +159,13 @@ export class ScheduledBackups {
 
   #setNewest(newest: BackupSummary | null): void {
     if (newest?.id === this.newest?.id && this.newest !== undefined) return;
+    const { clock, log } = this.#port;
+    if (newest === null && this.newest != null) {
+      this.#vanished = { id: this.newest.id, at: clock.now() };
+      log.event('backup', 'all backups have vanished from the target', { newest: this.newest.id });
+    } else if (newest?.id === this.#vanished?.id) this.#vanished = null;
     this.newest = newest;
-    this.#seenAt = this.#port.clock.now();
+    this.#seenAt = clock.now();
     this.error = '';
   }
 

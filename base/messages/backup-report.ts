@@ -24,6 +24,8 @@ export type BackupReport = Readonly<{
   wrongTables?: readonly string[] | undefined;
   /** The nodes that have used the directory that this node sees. It is absent for S3, and until the first visit. */
   visitors?: readonly number[] | undefined;
+  /** The newest of the backups that have all vanished from the target within the last day. */
+  vanished?: string | undefined;
   backupRunning: boolean;
   /** Why this node's last scheduled backup failed. It is '' once there is a newer backup. */
   backupError: string;

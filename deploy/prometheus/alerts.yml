@@ -224,7 +224,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "a scheduled backup on {{ $labels.instance }}, or the pruning after it, has failed"
+          summary: "a scheduled backup on {{ $labels.instance }} or the pruning after it has failed, or the backups have vanished"
           description: "Run phxsql status to see why."
       - alert: PhxsqlBackupOverdue
         expr: abs(time() - max by (cluster) (phxsql_backup_last_timestamp_seconds)) > 2 * max by (cluster) (phxsql_backup_interval_seconds > 0)

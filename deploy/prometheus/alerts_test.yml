@@ -399,7 +399,7 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: c, instance: a, severity: warning}
             exp_annotations:
-              summary: "a scheduled backup on a, or the pruning after it, has failed"
+              summary: "a scheduled backup on a or the pruning after it has failed, or the backups have vanished"
               description: "Run phxsql status to see why."
       - eval_time: 70m
         alertname: PhxsqlBackupOverdue

@@ -156,6 +156,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       lastBackupMysql: backups.newest?.mysqlVersion,
       backupEveryMs: schedule?.everyMs ?? null,
       gapAfterBackup: backups.gapAfterBackup,
+      vanished: backups.vanished,
       wrongTables: tablesOf(backups.faultsSinceBackup),
       visitors,
       backupRunning: backups.running,

@@ -180,7 +180,7 @@ export const METRICS = {
     'Time at which the last complete backup was finished; 0 if the node knows of none',
   ),
   phxsql_backup_failing: gauge(
-    '1 from a failure of a scheduled backup, or of the pruning after it, until the next backup',
+    '1 from a failure of a scheduled backup, or of the pruning after it, until the next backup, and for a day after all backups have vanished from the target',
   ),
   phxsql_backup_interval_seconds: gauge('Time between two scheduled backups; 0 without a schedule'),
   phxsql_backup_running: gauge('1 while this node takes a scheduled backup'),

@@ -10,7 +10,7 @@ export function archiverSamples(report: BackupReport | null): readonly Sample[] 
     { name: 'phxsql_archive_failing', value: flag(report.archiveError !== '') },
     { name: 'phxsql_backup_interval_seconds', value: (report.backupEveryMs ?? 0) / 1000 },
     { name: 'phxsql_backup_running', value: flag(report.backupRunning) },
-    { name: 'phxsql_backup_failing', value: flag(report.backupError !== '') },
+    { name: 'phxsql_backup_failing', value: flag(report.backupError !== '' || report.vanished !== undefined) },
     { name: 'phxsql_backup_last_timestamp_seconds', value: (report.lastBackupAtMs ?? 0) / 1000 },
     ...(report.listed ? [{ name: 'phxsql_archive_gap', value: flag(report.gapAfterBackup) } as const] : []),
   ];

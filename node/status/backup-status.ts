@@ -99,6 +99,12 @@ function backupWarnings(newest: NodeReport, ageMs: number | null, all: readonly 
   const warnings = failures(all, 'backupError').map(
     ([nodes, why]) => `the scheduled backup failed on ${nodes}: ${why}`,
   );
+  const vanished = all.find((report) => report.vanished !== undefined)?.vanished;
+  if (vanished !== undefined) {
+    warnings.push(
+      `backup ${vanished} and all older ones have vanished from ${target}, so check that it is still mounted and who has emptied it; this warning ends when they are back, or after a day`,
+    );
+  }
   if (listed && lastBackupAtMs === null && backupEveryMs === null) {
     warnings.push(`${target} holds no backup, so its archive cannot be restored; ${create}`);
   }

@@ -4,7 +4,11 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Archiver } from '../../../../backup/archive/archiver.ts';
 import type { Head } from '../../../../backup/archive/head.ts';
 import { lastDue, parseSchedule } from '../../../../backup/archive/schedule.ts';
-import { type BackupSummary, ScheduledBackups } from '../../../../backup/archive/scheduled-backups.ts';
+import {
+  type BackupSummary,
+  ScheduledBackups,
+  type ScheduledBackupsPort,
+} from '../../../../backup/archive/scheduled-backups.ts';
 import { newFaults } from '../../../../backup/faults.ts';
 import { MissingObjectError, type Target } from '../../../../backup/target/target.ts';
 import { delay } from '../../../../base/async.ts';
@@ -249,6 +253,32 @@ describe('scheduled backups', () => {
     expect(began).toEqual([2, 2]);
     await clock.pass(5 * MINUTE);
     expect(began).toEqual([2, 2, 2]);
+  });
+
+  it.each(['are back', 'have been gone for a day'])('are said to have vanished until they %s', async (end) => {
+    const clock = new HandClock();
+    const old = { id: 'old', node: 2, gtidSet: upTo(1), mysqlVersion: '8.4.2', finishedAt: new Date(0).toISOString() };
+    let newest: BackupSummary | null = old;
+    const backups = new ScheduledBackups({
+      clock,
+      log: silentLogger,
+      schedule: null,
+      archiver: { view: viewOf(2, 9), head: HEAD },
+      newestBackup: async () => newest,
+    } as unknown as ScheduledBackupsPort);
+    void backups.run(stopAtTheEnd().signal);
+    const vanishedWith = async (listed: BackupSummary | null, minutes = 2) => {
+      newest = listed;
+      await clock.pass(minutes * MINUTE);
+      return backups.vanished;
+    };
+    const next = { ...old, id: 'next' };
+    expect([await vanishedWith(old), await vanishedWith(null), await vanishedWith(next)]).toEqual([
+      undefined,
+      'old',
+      'old',
+    ]);
+    expect(await (end === 'are back' ? vanishedWith(old) : vanishedWith(next, 24 * 60))).toBeUndefined();
   });
 
   it('are taken once in each period, although their dates lie 30 days ahead', async () => {

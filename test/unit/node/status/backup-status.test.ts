@@ -77,6 +77,7 @@ describe('the backup status', () => {
     ['the scheduled backup failed on node 2: no room', [{}, { backupError: 'no room' }]],
     ['the last backup is 2 d 1 h old', [{ lastBackupAtMs: NOW - 49 * HOUR_MS }]],
     ['is dated 30 d 0 h in the future', [{ lastBackupAtMs: NOW + 720 * HOUR_MS, backupEveryMs: null }]],
+    ['backup 7 and all older ones have vanished', [{}, { vanished: '7' }]],
     ['holds no backup', [{ lastBackupAtMs: null, backupEveryMs: null }]],
     ['has a gap after the last backup', [{ gapAfterBackup: true }]],
   ])('warns that %s', (warning, reports) => {
