@@ -9,15 +9,18 @@ import type { Difference } from './progress.ts';
 export const remedy = ({ node, master }: Pick<Difference, 'node' | 'master'>): string =>
   `run phxsql repair ${node} --from ${master}, which sets its data aside and clones node ${master}; if it is in maintenance then, run phxsql maintenance off ${node}`;
 
-const MAJORITY_CAN_BE_WRONG =
-  'A former master may have the only right copy, so first look at the rows with phxsql sql --direct --node N. If that node is right, end its maintenance and repair the others from it';
+const FIRST_DECIDE =
+  'A former master may have the only right copy, and a majority proves nothing. phxsql status says whether the cluster repairs this by itself. If not, look at the rows with phxsql sql --direct --node N, and decide';
 
 /** Returns one line for each thing to do. */
 export function remedies(differences: readonly Difference[]): readonly string[] {
   const [disputed] = differences.filter(isDisputed);
   const wrong = new Map(differences.filter((each) => !isDisputed(each)).map((each) => [each.node, each]));
-  const lines = [...wrong].map(([node, difference]) => `node ${node}: ${remedy(difference)}`);
-  if (wrong.size > 0) lines.push(MAJORITY_CAN_BE_WRONG);
+  const lines = [...wrong].map(
+    ([node, difference]) =>
+      `node ${node}: if its data is right, end any maintenance of it and run phxsql repair --from ${node}. If it is wrong, ${remedy(difference)}`,
+  );
+  if (wrong.size > 0) lines.unshift(FIRST_DECIDE);
   if (disputed === undefined) return lines;
   const { master, right } = disputed;
   return [

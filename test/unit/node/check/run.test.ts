@@ -72,7 +72,7 @@ it('takes a node out of service if it differs from the master and most others, a
   expect(pins).toEqual(['', 's.t', 's.t']);
   expect(isolated).toEqual([3]);
   expect(told).toMatch(
-    /^node 3: run phxsql repair 3 --from 1, .*phxsql maintenance off 3\nA former master may have the only right copy.*$/,
+    /^A former master may have the only right copy.*\nnode 3: if its data is right, .*repair --from 3\. If it is wrong, run phxsql repair 3 --from 1, .*phxsql maintenance off 3$/,
   );
 });
 
