@@ -135,6 +135,7 @@ describe.runIf(FULL).each([
 
 describe.runIf(FULL)('a transaction that no replica can apply', () => {
   const scene = withCluster('');
+  beforeAll(() => scene.cluster.turnCheckOff());
   const NAMED = /applier error 13146 in transaction ([\w:-]+) on table (\w+\.t) \(Column .* cannot be converted/;
 
   test('is named, and the replicas are re-cloned from the master one at a time', async () => {
