@@ -128,6 +128,9 @@ function failoverText({ master, flow, pause, voters, nodes, backlog }: ClusterSt
   // Without the master's vote there may be no majority.
   const cutOff = nodes.filter((node) => node.cutOff && node.kind !== 'learner').length;
   const what = (voters.reachable - cutOff - 1) * 2 > voters.total ? 'the master' : "only the master's mysqld";
+  const suspect = nodes.find(({ id }) => id === candidate)?.suspect;
+  if (suspect)
+    return [`If ${what} fails, node ${candidate} takes over only after a wait for a trusted node, because ${suspect}.`];
   return [`If ${what} fails, node ${candidate} takes over${when}${lag}.`];
 }
 

@@ -39,8 +39,10 @@ export function recordAlarms(before: CheckState, after: CheckState, self: number
   }
   const fault = after.faults?.at(-1);
   if (before.faults?.at(-1)?.isActive && fault?.isActive === false) {
-    const what = `a new backup is needed, because a restore from an earlier one may be wrong in ${tablesText([fault])}`;
-    log.event('check', what, { next: 'Run `phxsql backup create`, unless [backup] has a schedule.' });
+    const what = `a restore across the difference in ${tablesText([fault])} may be wrong, so a new backup is needed unless one has copied the right data since`;
+    log.event('check', what, {
+      next: 'Run `phxsql backup create`, unless [backup] has a schedule, which then takes one by itself.',
+    });
   }
 }
 

@@ -11,6 +11,7 @@ import type { DrainResult, SwitchoverOutcome, View } from '../../proto/binlogsvr
 import { type LastFailover, lastFailover } from './last-failover.ts';
 import type { ClusterStatus, NodeState } from './status.ts';
 import type { StatusCollector, StatusSource } from './status-collector.ts';
+import { aftermath, announceRepair, differenceWarning } from './switchover-notes.ts';
 
 // This file asks the master for a switchover and waits for the result.
 
@@ -23,8 +24,6 @@ const FIRST_MS_MAX = 5_000;
 const ASKED_MAX = 3;
 /** How long to wait for the first write, which never comes on an idle cluster. */
 const TIMELINE_MS_MAX = 1500;
-/** The former master has usually become a replica by then. */
-const FOLLOWS_MS_MAX = 1500;
 /** By then a switchover whose call was cancelled has usually been called off, or is done. */
 const CALLED_OFF_MS_MAX = 3000;
 
@@ -83,7 +82,8 @@ export async function requestSwitchover(
   caller: Caller = { clock: systemClock, connect: createBinlogsvrClient },
 ): Promise<SwitchoverResult> {
   const { clock, signal } = caller;
-  const before = await collector.collect(FIRST_MS_MAX);
+  const onlooker = { collector, clock, before: await collector.poll(FIRST_MS_MAX), progress };
+  const before = onlooker.before.status;
   if (signal?.aborted) progress('No switchover was begun.');
   signal?.throwIfAborted();
   if (before.master === null) {
@@ -98,12 +98,6 @@ export async function requestSwitchover(
     id === before.master || unproved.includes(id) || (to !== 0 && id !== to);
   if (count > 0 && before.nodes.every(isAwaited))
     progress(`The next master is first compared with node ${before.master} in ${unprovedText(tables, count)}.`);
-  const warningOf = (node: number): Pick<SwitchoverResult, 'warning'> =>
-    before.check?.differing.includes(node)
-      ? {
-          warning: `The data of node ${node} differs from that of node ${before.master}. Run \`phxsql status\` to see where.`,
-        }
-      : {};
   let drain: DrainResult | null = null;
   const end = async (
     result: SwitchoverResult['result'],
@@ -113,12 +107,16 @@ export async function requestSwitchover(
     const tookMs = Math.round(clock.now() - began);
     const timeline = result === 'done' && !signal?.aborted ? await awaitTimeline(collector, clock, now.epoch) : null;
     const isHarmless = terms.expectsRestarts || (result === 'refused' && drain === null);
-    const harm = isHarmless || signal?.aborted ? {} : await aftermath(collector, clock, before, progress);
-    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, drain, ...warningOf(now.to), ...harm };
+    const harm = isHarmless || signal?.aborted ? {} : await aftermath(onlooker);
+    const warning = await differenceWarning(onlooker, now.to);
+    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, drain, ...warning, ...harm };
   };
   let outcome: SwitchoverOutcome;
+  const answered = new AbortController();
+  // The switchover does not depend on this message.
+  announceRepair(onlooker, answered.signal).catch(() => {});
   try {
-    outcome = await ask(source, before, to, timeoutMs, before.master, terms, caller);
+    outcome = await ask(source, before, to, timeoutMs, before.master, terms, caller).finally(() => answered.abort());
   } catch (error) {
     if (signal?.aborted) return await end(...(await afterCancellation(collector, clock, before)));
     const now = await collector.collect();
@@ -158,28 +156,6 @@ async function afterCancellation(
 
 const isInSwitchover = ({ drain, drainNotice, membership }: View): boolean =>
   Boolean(drain || drainNotice || membership?.takesOver);
-
-/** Says which mysqlds have not survived, and why the former master is not a replica yet. */
-async function aftermath(
-  collector: StatusCollector,
-  clock: Clock,
-  before: ClusterStatus,
-  progress: (line: string) => void,
-): Promise<Pick<SwitchoverResult, 'killed'>> {
-  for (const deadline = clock.now() + FOLLOWS_MS_MAX; ; await delay(clock, POLL_MS)) {
-    const { nodes } = await collector.collect();
-    const killed = nodes.flatMap(({ id, reachable, pids }) => {
-      const pid = before.nodes.find((node) => node.id === id)?.pids.mysqld;
-      return reachable && pid && pids.mysqld !== pid ? id : [];
-    });
-    const late = nodes.find(({ id, state }) => id === before.master && state === 'recovering' && !killed.includes(id));
-    if (late !== undefined && clock.now() < deadline) continue;
-    if (late !== undefined) progress(`Node ${late.id} does not serve yet: ${late.reason}.`);
-    for (const id of killed)
-      progress(`warning: The mysqld of node ${id} was killed or has crashed meanwhile. \`phxsql events\` says why.`);
-    return killed.length === 0 ? {} : { killed };
-  }
-}
 
 async function ask(
   source: StatusSource,

@@ -190,7 +190,9 @@ export function differenceText(difference: Difference, reference: number): strin
     return `an indexed read of ${table} has different results on the nodes, although the rows are equal (${what})`;
   const [own = [], ...others] = sidesFrom(difference, reference);
   const wrong = others.flat().sort((a, b) => a - b);
-  const how = wrong.length === 1 ? what.replace(`node ${wrong[0]}: `, '') : what;
+  // The node that `what` names may have been repaired since.
+  const isNamed = wrong.length > 1 && wrong.some((node) => what.startsWith(`node ${node}: `));
+  const how = isNamed ? what : what.replace(/^node \d+: /, '');
   return `${nodeList(wrong)} ${wrong.length === 1 ? 'differs' : 'differ'} from ${nodeList(own)} in ${table} (${how})`;
 }
 
@@ -207,7 +209,7 @@ export function alarmOf(difference: Difference, master: number, repair: RepairSt
     const waits = why === '' ? '' : ` At present, ${why}.`;
     return {
       what,
-      next: `The cluster is repairing that by itself, with the data of the master that wrote it (${nodeList(right)}). ${leaves}The others copy it one at a time, and keep their old data.${waits}`,
+      next: `The cluster is repairing that by itself, with the data of the master that wrote it, which ${nodeList(right)} ${right.length === 1 ? 'has' : 'have'}. ${leaves}The others copy it one at a time, and keep their old data.${waits}`,
     };
   }
   const choices = sidesFrom(difference, reference).map(

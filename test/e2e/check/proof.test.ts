@@ -53,7 +53,10 @@ describe('a statement that all replicas apply wrongly', () => {
     await fill('s.customers_1');
     await renumber('s.customers_1');
     const read = await write(ids('s.customers_1'));
-    expect(await cluster.cli(['switchover'])).toContain(`has taken over from node ${first.id}`);
+    const { code, text } = await cluster.exit(['switchover', '--dir', cluster.dir], true);
+    expect([code, text]).toEqual([0, expect.stringContaining(`has taken over from node ${first.id}`)]);
+    expect(text).toContain('in s.customers_1 (');
+    expect(text).not.toContain('warning');
     expect(await write(ids('s.customers_1'))).toEqual(read);
     await repaired();
     expect(await onAll('s.customers_1')).toEqual([read, read, read]);
@@ -81,31 +84,53 @@ describe('a statement that all replicas apply wrongly', () => {
       wrongTables: [],
       comparison: { from: before.id, differences: [], known: [{ table: '`s`.`customers_1`' }] },
     });
-    expect(await cluster.cli(['events', '--kind', 'check'])).toMatch(/new backup is needed.* s\.customers_1/i);
+    expect(await cluster.cli(['events', '--kind', 'check'])).toMatch(/s\.customers_1 .*new backup is needed/);
     await eventually('no backup is needed', async () => (await cluster.status()).backup?.wrongTables.length === 0);
     expect(await backups(2)).toHaveLength(2);
   });
 
-  test('delays no failover, and the first master gets its data through when it is back', async () => {
+  /** Kills the master right after the statement. Its successor runs `later`, and the first master then returns. */
+  async function failOverAfterRenumbering(table: string, later: string) {
     const first = await cluster.healthyMaster();
-    await fill('s.customers_2');
+    await fill(table);
     await repaired();
     // The check runs in the monitor, so nothing is compared before the crash.
     process.kill(first.pids.monitor as number, 'SIGSTOP');
-    await renumber('s.customers_2');
-    const read = await write(ids('s.customers_2'));
+    await renumber(table);
+    const read = await write(ids(table));
     process.kill(cluster.managerPid, 'SIGSTOP');
     try {
       await cluster.killNode(first.id);
       await cluster.untilCheck('the tables', ({ unproved }) => unproved?.formerMasters.includes(first.id) === true);
-      expect(await cluster.output('status')).toContain(`before it was compared with node ${first.id} in s.customers_2`);
-      expect(await write(ids('s.customers_2'))).not.toEqual(read);
-      await write('INSERT INTO s.visits VALUES ()');
+      expect(await cluster.output('status')).toContain(`before it was compared with node ${first.id} in ${table}`);
+      expect(await write(ids(table))).not.toEqual(read);
+      await write(later);
     } finally {
       process.kill(cluster.managerPid, 'SIGCONT');
     }
-    await eventually('the first master leads again', async () => (await cluster.status()).master === first.id);
+    return { first: first.id, read };
+  }
+
+  test('delays no failover, and the first master gets its data through when it is back', async () => {
+    const { first, read } = await failOverAfterRenumbering('s.customers_2', 'INSERT INTO s.visits VALUES ()');
+    await eventually('the first master leads again', async () => (await cluster.status()).master === first);
     await repaired();
     expect(await onAll('s.customers_2')).toEqual([read, read, read]);
+  });
+
+  test('leaves the first master its data if a later write does not fit it, until an operator decides', async () => {
+    const table = 's.customers_3';
+    const { first, read } = await failOverAfterRenumbering(table, `INSERT INTO ${table} (id, name) VALUES (3, 'cat')`);
+    const asideBefore = setAside(first);
+    await eventually('the node keeps its data', async () => (await cluster.node(first)).keepsData);
+    expect([await cluster.adminQuery(first, ids(table)), setAside(first)]).toEqual([read, asideBefore]);
+    const { master } = await cluster.status();
+    expect(await cluster.output('status')).toContain(
+      `Decide which data is right. \`phxsql repair ${first} --from ${master}`,
+    );
+    await cluster.cli(['repair', String(first), '--from', String(master)]);
+    await repaired();
+    const chosen = await write(ids(table));
+    expect(await onAll(table)).toEqual([chosen, chosen, chosen]);
   });
 });

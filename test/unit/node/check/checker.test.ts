@@ -92,7 +92,7 @@ describe('the background check', () => {
     await scene.until(({ findings }) => findings.length === 0, 5_000);
     expect(scene.events.slice(-2)).toEqual([
       'the nodes no longer differ in s.t',
-      'a new backup is needed, because a restore from an earlier one may be wrong in s.t',
+      'a restore across the difference in s.t may be wrong, so a new backup is needed unless one has copied the right data since',
     ]);
   });
 
