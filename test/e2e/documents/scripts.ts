@@ -438,6 +438,7 @@ export const DEVELOPERS: readonly Step[] = [
     npm run proto
     npm run sim -- --seeds 1000
     npm run sim -- --world history --seeds 4
+    npm run sim -- --world proof --seeds 20
     npm run sim -- --seed 4711 --trace
     npm run sim -- --seed 4711 --shrink`),
   until('npm run sim -- --canary', /^caught /m),
