@@ -48,8 +48,13 @@ test('the check reports a table whose ENUM has lost an emoji in the log, until i
     `CREATE DATABASE poll; USE poll; CREATE TABLE t (id INT PRIMARY KEY, vote ENUM('👍', 'x') NOT NULL);
      INSERT INTO t VALUES (1, '👍'); CREATE TABLE saved (PRIMARY KEY (id)) SELECT * FROM t`,
   );
-  const { differences } = await cluster.untilCheck('the alarm', (check) => check.differences.length > 0);
-  expect(differences).toMatchObject([{ table: 'poll.saved', aspect: 'rows' }]);
+  // From MySQL 9.7 on, the alarm about the definition comes first.
+  const { differences } = await cluster.untilCheck('the alarm', (check) =>
+    check.differences.some(({ aspect }) => aspect === 'rows'),
+  );
+  expect(differences.filter(({ aspect }) => aspect !== 'definition')).toMatchObject([
+    { table: 'poll.saved', aspect: 'rows' },
+  ]);
   await cluster.sql(
     rw,
     `USE poll; CREATE TABLE mended LIKE t; INSERT INTO mended SELECT * FROM saved;
