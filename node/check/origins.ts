@@ -60,12 +60,12 @@ export class Origins {
       return { after, upTo, writers, tracedUpTo: after };
     }
     const repair = disputesIn(state.findings).some(isSame) ? undefined : state.repaired?.find(isSame);
-    const [equal] = [this.equal.get(subjectKey(subject)), repair?.equal, state.equal]
+    const known = [this.equal.get(subjectKey(subject)), repair?.equal, state.equal]
       .filter((each) => each !== undefined)
-      .filter(({ nodes }) => groups.flat().every((node) => nodes.includes(node)))
-      .sort((a, b) => b.position - a.position);
-    const after = equal?.position ?? 0;
-    return equal?.epoch === epoch ? own(after) : { after, upTo: position, writers: [], tracedUpTo: after };
+      .filter(({ nodes }) => groups.flat().every((node) => nodes.includes(node)));
+    const after = Math.max(0, ...known.map((each) => each.position));
+    const isOwn = known.some((each) => each.epoch === epoch);
+    return isOwn ? own(after) : { after, upTo: position, writers: [], tracedUpTo: after };
   }
 
   /** A master that is right need not watch its own writes. */
