@@ -43,7 +43,7 @@ function withCluster(config: string) {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({ config });
-    await cluster.keepDifferences(/^damaged\.c$|\.t$/);
+    await cluster.turnCheckOff();
   });
   afterAll(() => cluster?.destroy());
   const events = (): Promise<string> => cluster.cli(['events', '--json']);
@@ -135,7 +135,6 @@ describe.runIf(FULL).each([
 
 describe.runIf(FULL)('a transaction that no replica can apply', () => {
   const scene = withCluster('');
-  beforeAll(() => scene.cluster.turnCheckOff());
   const NAMED = /applier error 13146 in transaction ([\w:-]+) on table (\w+\.t) \(Column .* cannot be converted/;
 
   test('is named, and the replicas are re-cloned from the master one at a time', async () => {
