@@ -197,6 +197,7 @@ export class Checker {
     const present = this.#readers.presentIn(collected).filter((node) => node !== this.#options.self);
     if (prover.hasUnheard) await runTask(this.#options, 'check_ddl', () => prover.hear());
     prover.place(this.#state.findings, present);
+    prover.revisit(this.#state.findings, present);
     if (this.#proving !== null && prover.taskOf(this.#proving.task.subject) !== this.#proving.task)
       this.#proving = null;
     return prover.hasWorkFor(present);

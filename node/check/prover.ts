@@ -56,6 +56,8 @@ export class Prover {
   readonly #placed = new Set<string>();
   /** The former masters that are in a difference. Each has its tasks for the risky tables, once those are known. */
   readonly #reviews = new Map<number, readonly Task[] | null>();
+  /** The last DDL after which the subjects that differ were put into the queue. */
+  #revisitedAt = 0;
   #risky: Readonly<{ tables: readonly Subject[]; definedAt: number }> | null = null;
   #demanded: Readonly<{ demand: number; tasks: readonly Task[]; nodes: readonly number[] }> = NO_DEMAND;
 
@@ -189,6 +191,17 @@ export class Prover {
       if (keys.length === 0 || present.length === 0) continue;
       for (const key of keys) this.#placed.add(key);
       this.#queue.request({ schema, name }, present);
+    }
+  }
+
+  /** DDL may have dropped a table that differs, and its alarm should not wait for the pass. A sample shows that. */
+  revisit(findings: readonly Finding[], present: readonly number[]): void {
+    const { definedAt } = this.news;
+    if (this.#revisitedAt === definedAt || present.length === 0) return;
+    this.#revisitedAt = definedAt;
+    for (const { schema, name } of disputesIn(findings)) {
+      const subject = { schema, name };
+      if (this.taskOf(subject) === undefined) this.#queue.request(subject, present, { bytes: 0 });
     }
   }
 

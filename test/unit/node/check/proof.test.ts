@@ -207,6 +207,16 @@ it('a switchover also has such a table compared if only a replica has run a casc
   expect(scene.state.findings).toMatchObject([{ name: 'child', writers: [1] }]);
 });
 
+it('an alarm ends at once when its table is dropped', async () => {
+  const scene = await settled({ other: 1 });
+  createDiffering(scene, 'z');
+  await scene.proved(3_000);
+  expect(scene.state.findings).toHaveLength(1);
+  for (const tables of scene.nodes.data.values()) tables.delete('z');
+  scene.define([]);
+  await scene.until(({ findings }) => findings.length === 0, 2_000, 10);
+});
+
 describe('after a failover without a proof', () => {
   async function failedOver(): Promise<Scene> {
     const scene = await settled({ other: 1 });
