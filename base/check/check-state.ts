@@ -119,7 +119,7 @@ export type CheckState = Readonly<{
   pass: RunningPass | null;
   last: EndedPass | null;
   findings: readonly Finding[];
-  /** The nodes that have been master since they were last cloned. */
+  /** The nodes that have been master since they were last cloned, or all if some master never ran the check. */
   masters: readonly number[];
   /** The nodes that a pass has found equal to the master, without skipping anything. */
   wereEqual: readonly number[];

@@ -258,8 +258,8 @@ export class Checker {
     this.#position = GtidSet.parse(own.status.view.gtidSet).count();
     if (!this.#isLoaded && !own.status.view.agent)
       throw new PhxError('UNAVAILABLE', "this node's agent does not report");
-    if (!this.#isLoaded) this.#load(checkStateOf(own.status.check?.json ?? ''));
     const members: readonly number[] = withData(collected).map(({ id }) => id);
+    if (!this.#isLoaded) this.#load(checkStateOf(own.status.check?.json ?? ''), members);
     for (const change of dataChangesIn(collected, members, this.#state.clones)) this.#takeChange(change, members);
     this.#prover.follow(members);
     this.#ledger.follow(members, this.#position);
@@ -287,11 +287,11 @@ export class Checker {
     if (pass !== null) this.#schedule.pass = { ...pass, nodes: (pass.nodes ?? members).filter((id) => id !== node) };
   }
 
-  #load(state: CheckState): void {
+  #load(state: CheckState, members: readonly number[]): void {
     const { clock } = this.#options;
     this.#isLoaded = true;
     this.#saved = { ...this.#saved, state };
-    this.#ledger.load(state);
+    this.#ledger.load(state, members);
     this.#schedule = new Schedule(state.pass);
     this.#prover.load(state.proof);
     // The last master's wall clock may be ahead of ours.

@@ -36,11 +36,12 @@ export class Ledger {
     return this.#state;
   }
 
-  /** Takes over what the last master has left. */
-  load(state: CheckState): void {
+  /** Takes over what the last master has left. `members` are those that have data. */
+  load(state: CheckState, members: readonly number[]): void {
     const { epoch } = this.#options;
     // A master that never ran the check is missing from `masters`, and could be any node.
-    this.#state = { ...state, epoch, stalled: '', wereEqual: epoch > state.epoch + 1 ? [] : state.wereEqual };
+    const anyNode = epoch > state.epoch + 1 && { masters: members, wereEqual: [] };
+    this.#state = { ...state, epoch, stalled: '', ...anyNode };
   }
 
   /** Changes the state, and writes an event for each alarm that begins, changes or ends. */

@@ -55,7 +55,7 @@ export type CheckStatus = Readonly<{
   differences: readonly DifferenceStatus[];
   /** The nodes that are known to differ from the master. */
   differing: readonly number[];
-  /** The nodes that have been master since they were last cloned. */
+  /** The nodes that have been master since they were last cloned, or all if some master never ran the check. */
   formerMasters: readonly number[];
   /** What becomes of the nodes that differ. It is null while none does. */
   repair: RepairStatus | null;

@@ -180,22 +180,29 @@ it('a switchover has the small tables compared that a write can make differ', as
   expect(new Set(scene.nodes.read.map((each) => each.split(' ')[0]))).toEqual(new Set(['risky']));
 });
 
-it('a former master that differs is compared in the risky tables before it may be repaired', async () => {
-  const scene = await settled({ risky: 3, other: 1 });
-  scene.nodes.risky.add('risky');
-  scene.write('risky');
-  for (const node of [2, 3]) scene.nodes.set(node, 'risky', 2, 'other');
-  scene.elect(2);
-  createDiffering(scene, 'z');
-  await scene.until(({ findings }) => findings.length > 0, 5_000, 10);
-  expect(scene.state.proof?.unreviewed).toEqual([1]);
-  await scene.until(({ proof }) => proof?.unreviewed === undefined, 5_000, 10);
-  await scene.until(() => scene.verdict.kind !== 'pending', 2_000, 10);
-  expect(scene.verdict).toMatchObject({
-    kind: 'operator',
-    why: 'no node has the right data in all of the differences',
-  });
-});
+it.each([
+  ['it has run the check', 1, 1],
+  ['it never ran the check', 3, 2],
+])(
+  'a former master that differs is compared in the risky tables before it may be repaired, if %s',
+  async (_, former, epochs) => {
+    const scene = await settled({ risky: 3, other: 1 });
+    scene.nodes.risky.add('risky');
+    scene.nodes.master = former;
+    scene.write('risky');
+    for (const node of [1, 2, 3]) if (node !== former) scene.nodes.set(node, 'risky', 2, 'other');
+    scene.elect(2, epochs);
+    createDiffering(scene, 'z');
+    await scene.until(({ findings }) => findings.length > 0, 5_000, 10);
+    expect(scene.state.proof?.unreviewed).toEqual(epochs === 1 ? [1] : [1, 3]);
+    await scene.until(({ proof }) => proof?.unreviewed === undefined, 5_000, 10);
+    await scene.until(() => scene.verdict.kind !== 'pending', 2_000, 10);
+    expect(scene.verdict).toMatchObject({
+      kind: 'operator',
+      why: 'no node has the right data in all of the differences',
+    });
+  },
+);
 
 it('a switchover also has such a table compared if only a replica has run a cascade into it', async () => {
   const scene = await settled({ child: 3 });
