@@ -86,7 +86,7 @@ export type NodeProof = Readonly<{
   attachId: number;
   /** What it wrote as master up to this position has been replaced by a clone since, or may have been lost. */
   clonedAt: number;
-  /** The position of the first start with its present data. A start before that has other data. */
+  /** The position of the first start with its present data, or the log's end if it was empty. A start before that has other data. */
   beganAt?: number | undefined;
 }>;
 

@@ -39,11 +39,13 @@ export function withStart(records: Records, node: number, attached: Attached, lo
   // A clone has ended before its first start. The node may have written as master since.
   const lostUpTo = attached.ledFrom || end;
   const clonedAt = record.attachId === 0 ? Math.min(record.clonedAt, lostUpTo) : record.clonedAt;
+  // Data that begins empty replays the log, so only the end of the log tells it from an older data directory.
+  const beganAt = attached.position || lostUpTo;
   const started: NodeProof = {
     upTo: loss === 'all' ? 0 : recordedUpTo(record, attached),
     attachId: attached.id,
     clonedAt: loss === 'none' ? clonedAt : lostUpTo,
-    beganAt: isFirst ? attached.position : record.beganAt,
+    beganAt: isFirst ? beganAt : record.beganAt,
   };
   return { ...records, [node]: started };
 }

@@ -331,6 +331,19 @@ describe('a repaired difference', () => {
     expect(scene.state.findings).toMatchObject([{ groups: [[1, 3], [2]] }]);
   });
 
+  it('is found on a node that was wiped and proved, and then starts with its earlier data', async () => {
+    const scene = await repaired();
+    const { position, starts } = scene.nodes;
+    scene.write('other');
+    starts.set(2, { id: 8, position: 0 });
+    scene.desk.poke();
+    await scene.proved(10_000);
+    restart(scene, 2, position);
+    expect(scene.unproved).toEqual([2]);
+    await scene.proved(5_000);
+    expect(scene.state.findings).toMatchObject([{ groups: [[1, 3], [2]] }]);
+  });
+
   it('has no right side any longer if its writer is wiped after the first of two clones', async () => {
     const scene = await settled({ other: 1 });
     createDiffering(scene, 'z');
