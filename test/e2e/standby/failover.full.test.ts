@@ -112,7 +112,11 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     await standby.cli(['follow', source.url, '--password-file', source.passwordFile]);
     await standby.cli(['cluster', 'stop']);
     await standby.resume();
-    expect(await standby.refused('promote', '--when-read-only', '--timeout', '1')).toContain('is not read-only yet');
+    const refusal = () => standby.refused('promote', '--when-read-only', '--timeout', '1');
+    // The skipped transaction has left a row on the standby.
+    expect(await refusal()).toContain('`shop`.`notes` differs on the standby: it has 1 extra row');
+    await source.server.query('SET sql_log_bin = 0', "INSERT INTO shop.notes VALUES ('xa')", 'SET sql_log_bin = 1');
+    expect(await refusal()).toContain('is not read-only yet');
     await source.server.query("INSERT INTO shop.notes VALUES ('last')", 'SET GLOBAL read_only = ON');
     const outcome = JSON.parse(await standby.cli(['promote', '--when-read-only', '--json']));
     expect(outcome).toMatchObject({ missing: '', skipped, sourceIsReadOnly: true, sourceIsSuperReadOnly: false });
