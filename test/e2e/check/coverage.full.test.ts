@@ -156,6 +156,8 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
       'DELETE FROM x.posts WHERE id = 130',
       "BEGIN; INSERT INTO x.posts VALUES (500, 'hello w30'); UPDATE x.posts SET id = 130 WHERE id = 500; COMMIT",
     );
+    const search = "SELECT id FROM x.posts WHERE MATCH (body) AGAINST ('hello')";
+    expect(await cluster.adminQuery(node, search)).toHaveLength(59);
     const what = 'its FULLTEXT index `body` finds 59 rows where the others find 60';
     expect(await alarms('x.posts')).toEqual([what]);
     const verified = JSON.parse(await cluster.cli(['verify', '--table', 'x', '--json']));
