@@ -92,13 +92,14 @@ export function afterClone(
   const mended = disputesIn(state.findings).filter(changesSide);
   if (mended.length === 0) return {};
   const repaired = new Map(state.repaired?.map((each) => [subjectKey(each), each]));
-  for (const { schema, name, groups, at, tracedUpTo = 0 } of mended) {
+  for (const { schema, name, groups, at, tracedUpTo = 0, tracedIn = 0 } of mended) {
     const key = subjectKey({ schema, name });
     const before = repaired.get(key);
     const nodes = [...new Set([...(before?.nodes ?? []), node])];
     // Every clone descends from one side's data as it was when the difference was found. Later writes may differ anew.
     const position = Math.min(tracedUpTo, state.faults?.at(-1)?.upTo ?? 0);
-    const equal = before !== undefined && before.at >= at ? before.equal : { position, epoch: 0, nodes: groups.flat() };
+    const epoch = position === tracedUpTo ? tracedIn : 0;
+    const equal = before !== undefined && before.at >= at ? before.equal : { position, epoch, nodes: groups.flat() };
     repaired.delete(key);
     repaired.set(key, { schema, name, nodes, at: now, equal });
   }
