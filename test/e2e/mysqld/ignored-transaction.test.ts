@@ -42,6 +42,8 @@ afterAll(async () => {
 test.each(['OFF', 'ON'])('an ignored transaction is logged as an empty one, with compression %s', async (setting) => {
   await replica.query(
     'STOP REPLICA',
+    // Parallel workers may log an ignored transaction after a later one.
+    'SET GLOBAL replica_parallel_workers = 1',
     `SET GLOBAL binlog_transaction_compression = ${setting}`,
     `START REPLICA USER = 'mover' PASSWORD = ${JSON.stringify(MOVER_PASSWORD)}`,
   );
