@@ -17,5 +17,6 @@ test.each([10_000, 600_000])('a switchover may take the %i ms that its caller ga
   const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure());
   await using client = createBinlogsvrClient(`127.0.0.1:${port}`, SECURITY);
   await client.switchover(2, timeoutMs, 0);
-  expect(switchover).toHaveBeenCalledWith(2, timeoutMs, expect.objectContaining({ drainMs: 0, force: false }));
+  const terms = { drainMs: 0, force: false, proofMs: 0, isCancelled: expect.any(Function) };
+  expect(switchover).toHaveBeenCalledWith(2, timeoutMs, expect.objectContaining(terms));
 });
