@@ -9,7 +9,13 @@
  *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
  */
 import { SESSION_VARIABLES, type Variables } from '../../mysql/restrictions/privileges.ts';
-import { OPEN_WORK_FUNCTION, SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
+import {
+  CALLERS_FUNCTION,
+  OPEN_WORK_FUNCTION,
+  SESSION_LOCKS_FUNCTION,
+  STORED_LOCKS_FUNCTION,
+} from '../../mysql/stored-locks.ts';
+import { callersFunctionStatements } from './callers-function.ts';
 import { DESCRIBE_PROCEDURE, describeProcedureStatements } from './describe-procedure.ts';
 import { callerMay } from './kill-procedures.ts';
 import { lockFunctionStatements } from './lock-function.ts';
@@ -96,6 +102,7 @@ export const ADMIN_PROCEDURES: readonly string[] = [
   STORED_LOCKS_FUNCTION,
   SESSION_LOCKS_FUNCTION,
   OPEN_WORK_FUNCTION,
+  CALLERS_FUNCTION,
   DESCRIBE_PROCEDURE,
 ];
 
@@ -114,5 +121,6 @@ export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
 ).concat(
   lockFunctionStatements(ADMIN_VERSION),
   openWorkFunctionStatements(ADMIN_VERSION),
+  callersFunctionStatements(ADMIN_VERSION),
   describeProcedureStatements(ADMIN_VERSION),
 );

@@ -61,7 +61,7 @@ export class ReaderCommands {
     this.#channel = channel;
     this.#host = host;
     this.#placed = placed;
-    this.#judge = new Judge(placed, host.procedures);
+    this.#judge = new Judge(placed, host);
     this.#kills = new ReaderKills(host.shared, identity, placed.server, this.exchange);
     this.#hasAttributes = hasCapability(capabilities, CAPABILITY.QUERY_ATTRIBUTES);
     this.several = hasCapability(capabilities, CAPABILITY.MULTI_STATEMENTS);

@@ -2,6 +2,7 @@
 
 import type { Backend } from '../routing/view.ts';
 import type { SplitHost } from '../split/host.ts';
+import type { HarmfulFunctions } from './harmful-functions.ts';
 import type { Procedures } from './procedures.ts';
 
 /** Where a session runs. The master serves 'as a reader' through `ro_fallback`, and 'as itself' through `ro_from_master`. */
@@ -19,6 +20,7 @@ export interface ReaderHost {
   /** The keys, caches and lookups that logins and KILL need, as on the statement-aware port. */
   readonly shared: SplitHost;
   readonly procedures: Procedures;
+  readonly functions: HarmfulFunctions;
   readonly readWaitMs: number;
   /** Chooses the server for a client that has tried those in `avoid` in vain. */
   place(address: string, avoid: ReadonlySet<number>, waitedEnough: boolean): Placing;

@@ -10,6 +10,8 @@ import { SessionOver } from '../split/servers/session-opener.ts';
 import { connectionIdOf, type KillRequest, parseKill } from '../split/sql/kill-statement.ts';
 import { DEFAULT_TEXT_MODE, lex } from '../split/sql/lexer.ts';
 import { kindOfCharset } from '../split/state/session-state.ts';
+import type { Harm, HarmfulFunctions } from './harmful-functions.ts';
+import type { ReaderHost } from './host.ts';
 import type { Placed } from './login.ts';
 import { type Permission, permissionOfCommand, permissionOfText } from './master-rules.ts';
 import type { Procedures } from './procedures.ts';
@@ -59,12 +61,14 @@ export function refused(what: string): Extract<Verdict, { kind: 'refused' }> {
 export class Judge {
   readonly #placed: Placed;
   readonly #procedures: Procedures;
+  readonly #functions: HarmfulFunctions;
   readonly #usual: Reading;
   #mayBeWritable = true;
 
-  constructor(placed: Placed, procedures: Procedures) {
+  constructor(placed: Placed, { procedures, functions }: Pick<ReaderHost, 'procedures' | 'functions'>) {
     this.#placed = placed;
     this.#procedures = procedures;
+    this.#functions = functions;
     this.#usual = { ...USUAL_MODE, version: versionNumber(placed.server.connection.greeting.serverVersion) };
   }
 
@@ -87,6 +91,25 @@ export class Judge {
 
   /** Judges one statement. If it is not `whole`, `sql` is its beginning. */
   ofText(sql: Buffer, whole: boolean): Verdict | Promise<Verdict> {
+    const { role, target } = this.#placed;
+    const harms = role === 'master as itself' ? [] : this.#functions.at(target, this.#usual.version);
+    const judge = (known: readonly Harm[]): Verdict | Promise<Verdict> =>
+      this.#ofHarms(sql, whole, known) ?? this.#ofWords(sql, whole);
+    return harms instanceof Promise ? harms.then(judge) : judge(harms);
+  }
+
+  #ofHarms(sql: Buffer, whole: boolean, harms: readonly Harm[]): Verdict | null {
+    if (harms.length === 0) return null;
+    const text = sql.toString('latin1');
+    const harm = harms.find(({ names }) => !whole || names.test(text));
+    if (harm === undefined) return null;
+    // Dump tools show and lock the objects, which runs none of them.
+    const first = wordsOf(sql, this.#usual).next().value?.key;
+    const runsNothing = first === 'LOCK' || (first === 'SHOW' && whole && !/WHERE/i.test(text));
+    return runsNothing ? null : refused(harm.what);
+  }
+
+  #ofWords(sql: Buffer, whole: boolean): Verdict | Promise<Verdict> {
     const first = wordsOf(sql, this.#usual).next().value?.key ?? '';
     const kill = first === 'KILL' || first === 'CALL' ? this.#ofKill(sql, first) : null;
     if (kill !== null) return whole ? kill : refused('a KILL of more than 1 MiB');
@@ -166,7 +189,7 @@ export class Judge {
   async clear(verdict: Verdict): Promise<Buffer | null> {
     if (verdict.kind === 'statement') await this.#keepReadOnly();
     if (verdict.kind !== 'call') return verdict.kind === 'refused' ? verdict.err : null;
-    const what = await this.#procedures.refusalOf(this.#placed.target, this.#usual.version, verdict.procedure);
+    const what = await this.#procedures.refusalOf(this.#placed.target, this.#usual.version, [verdict.procedure]);
     return what === null ? null : refused(what).err;
   }
 

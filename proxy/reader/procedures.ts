@@ -28,8 +28,8 @@ export class Procedures {
    * Returns what is refused about the call, or null. The port does not follow a session's database, so a name without a
    * schema stands for all procedures of that name. Rejects with MYSQL_DOWN or ServerRefused.
    */
-  async refusalOf(server: Backend, version: number, called: ProcedureName): Promise<string | null> {
-    const calls = new Map([[JSON.stringify(called), called]]);
+  async refusalOf(server: Backend, version: number, called: readonly ProcedureName[]): Promise<string | null> {
+    const calls = new Map(called.map((each) => [JSON.stringify(each), each]));
     for (const call of calls.values()) {
       const found = await this.#accounts.query(server, definitionsSql(call), 'slow');
       if (found === null) return `CALL, because the proxy cannot log in at node ${server.node} to read the procedure`;
@@ -37,22 +37,31 @@ export class Procedures {
       if (found.length === 0 && !call.charset.startsWith('utf8')) return 'a procedure that the proxy cannot find';
       for (const [schema, name, hash] of found.map((row) => row.map(String) as [string, string, string])) {
         if (schema === 'mysql' && FOR_REPLICAS.test(name)) continue;
-        const findings = this.#findings.get(hash) ?? (await this.#read(server, version, schema, name));
+        const findings = this.#findings.get(hash) ?? (await this.#read(server, version, 'PROCEDURE', schema, name));
         if (findings === null) return `the procedure ${name}, which the proxy cannot read`;
         setBounded(this.#findings, hash, findings, FINDINGS_MAX);
         if (findings.refusal !== null) return `${findings.refusal}, which the procedure ${name} contains`;
-        for (const inner of findings.calls) {
-          const next = { ...inner, schema: inner.schema ?? Buffer.from(schema).toString('latin1') };
-          calls.set(JSON.stringify(next), next);
-        }
+        for (const next of callsIn(findings, schema)) calls.set(JSON.stringify(next), next);
       }
     }
     return null;
   }
 
+  /** Judges a stored function and the procedures that it calls, but not other functions. Rejects as `refusalOf` does. */
+  async refusalOfFunction(server: Backend, version: number, schema: string, name: string): Promise<string | null> {
+    const findings = await this.#read(server, version, 'FUNCTION', schema, name);
+    return findings && (findings.refusal ?? this.refusalOf(server, version, callsIn(findings, schema)));
+  }
+
   /** information_schema drops the escapes in a definition's strings, so only SHOW CREATE gives a text that can be read. */
-  async #read(server: Backend, version: number, schema: string, name: string): Promise<ProcedureFindings | null> {
-    const shown = await this.#accounts.query(server, `SHOW CREATE PROCEDURE ${quoted(schema)}.${quoted(name)}`, 'slow');
+  async #read(
+    server: Backend,
+    version: number,
+    type: 'PROCEDURE' | 'FUNCTION',
+    schema: string,
+    name: string,
+  ): Promise<ProcedureFindings | null> {
+    const shown = await this.#accounts.query(server, `SHOW CREATE ${type} ${quoted(schema)}.${quoted(name)}`, 'slow');
     const [, sqlMode, definition] = shown?.[0] ?? [];
     if (definition == null) return null;
     const sql = Buffer.from(definition);
@@ -60,6 +69,10 @@ export class Procedures {
     return judgeProcedure(sql, [...wordsOf(sql, reading)], reading);
   }
 }
+
+/** A call without a schema means that of the routine which holds it. */
+const callsIn = ({ calls }: ProcedureFindings, schema: string): readonly ProcedureName[] =>
+  calls.map((call) => ({ ...call, schema: call.schema ?? Buffer.from(schema).toString('latin1') }));
 
 function matching(column: string, name: string, charset: string): string {
   const wanted = `CONVERT(CONVERT(x'${Buffer.from(name, 'latin1').toString('hex')}' USING ${charset}) USING utf8mb4)`;

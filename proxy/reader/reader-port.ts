@@ -11,6 +11,7 @@ import { hasHealthyReplica, whyTooOld } from '../routing/router.ts';
 import { type ProxyDrain, type ProxyView, samePhase } from '../routing/view.ts';
 import { ClientChannel } from '../split/connections/client-channel.ts';
 import { SplitPort, type SplitPortOptions } from '../split/split-port.ts';
+import { HarmfulFunctions } from './harmful-functions.ts';
 import type { Place, Placing, ReaderHost } from './host.ts';
 import { Procedures } from './procedures.ts';
 import { ReaderSession } from './session.ts';
@@ -29,6 +30,7 @@ export class ReaderPort implements ReaderHost, DrainablePort {
   /** It never listens. */
   readonly shared: SplitPort;
   readonly procedures: Procedures;
+  readonly functions: HarmfulFunctions;
   /** It listens, knows the rules for choosing and leaving a server, and serves the clients that are passed through. */
   readonly #relay: ProxyPort;
   /** Each session with its client's TCP socket, below any TLS. */
@@ -47,6 +49,7 @@ export class ReaderPort implements ReaderHost, DrainablePort {
     const settings = { ...own.settings, requireTls: false, access: [], rates: [] };
     this.shared = new SplitPort({ ...options, limits: own.limits, settings });
     this.procedures = new Procedures(this.shared.accounts);
+    this.functions = new HarmfulFunctions(this.shared.accounts, this.procedures, this.shared.clock);
     const readers = { masterStandsIn: own.masterStandsIn, passThroughFrom: new Networks(own.passThroughFrom) };
     this.#relay = new ProxyPort({
       ...options,

@@ -110,6 +110,11 @@ export class AccountLookup {
     return this.#reader(target, pace).read(sql, IDLE_MS);
   }
 
+  /** Runs a quick query that clients wait for again and again. Its connection stays as long as that of the logins. */
+  watch(target: Backend, sql: string): Promise<Rows | null> {
+    return this.#reader(target, 'quick').read(sql, LOGINS_IDLE_MS);
+  }
+
   #reader(target: Backend, pace: Pace): AccountReader {
     const key = `${target.host}:${target.port} ${pace}`;
     const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords, pace);

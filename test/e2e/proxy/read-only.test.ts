@@ -13,6 +13,7 @@ import { switchOff } from '../../../base/rules.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { u32le } from '../../../mysql/lenenc.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
+import { callersFunctionStatements } from '../../../mysqld/accounts/callers-function.ts';
 import { DEFAULT_READER_SETTINGS, DEFAULT_SPLIT_SETTINGS, PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
@@ -79,6 +80,7 @@ beforeAll(async () => {
   await servers.both(`SET GLOBAL log_bin_trust_function_creators = ON;
       CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SHOW_ROUTINE ON *.* TO phxsql_proxy;
       GRANT SELECT ON mysql.user TO phxsql_proxy; GRANT SELECT ON performance_schema.session_connect_attrs TO phxsql_proxy;
+      GRANT EXECUTE ON mysql.* TO phxsql_proxy; ${callersFunctionStatements('').join(';')};
       CREATE FUNCTION d.writes() RETURNS INT BEGIN INSERT INTO d.t (v) VALUES ('x'); RETURN 1; END;
       CREATE FUNCTION d.unlocks() RETURNS INT BEGIN SET SESSION transaction_read_only = OFF; RETURN 1; END;
       CREATE FUNCTION d.twice(n INT) RETURNS INT RETURN 2 * n;
@@ -203,6 +205,51 @@ describe('the read-only port on a replica', () => {
       ).toBe(1290);
     }
   });
+
+  it.each(['replica', 'master'] as const)(
+    'refuses all that leads to XA or KILL in a function on the %s',
+    async (role) => {
+      const proxy = role === 'replica' ? await onReplica() : await start();
+      const connection = await dial(proxy);
+      await connection.query('SELECT 1');
+      await servers.both(`CREATE DATABASE f;
+      CREATE FUNCTION f.commits() RETURNS INT BEGIN xa/**/commit 'prepared'; RETURN 1; END;
+      CREATE PROCEDURE f.ends() KILL QUERY 999999;
+      CREATE FUNCTION f.убить() RETURNS INT BEGIN CALL ends(); RETURN 1; END;
+      CREATE FUNCTION f.wraps() RETURNS INT RETURN f.COMMITS();
+      CREATE VIEW f.inner_view AS SELECT f.wraps() AS n;
+      CREATE VIEW f.outer_view AS SELECT n FROM f.inner_view;
+      CREATE PROCEDURE f.reads_view() SELECT * FROM outer_view;
+      CREATE FUNCTION f.score() RETURNS TEXT RETURN 'one kill, no call'`);
+      const refuses = async (sql: string): Promise<boolean> => (await errnoOf(connection.query(sql))) === 1290;
+      await eventually('the port knows the functions', () => refuses('SELECT f.убить()'));
+      const before = await servers[role].query('XA RECOVER');
+      for (const sql of [
+        'SELECT f.commits()',
+        'DO f.`Wraps` ()',
+        'SET @a = /*!40101f.commits()*/',
+        'SELECT * FROM f.outer_view',
+        'SHOW TABLES WHERE f.commits()',
+      ]) {
+        await expect(connection.query(sql), sql).rejects.toThrow('what can call the function commits, and so XA');
+        await expect(connection.execute(sql), sql).rejects.toThrow('what can call the function commits');
+      }
+      expect([await refuses('CALL f.reads_view()'), await refuses("PREPARE s FROM 'TABLE f.outer_view'")]).toEqual([
+        true,
+        true,
+      ]);
+      expect([before.length, await servers[role].query('XA RECOVER')]).toEqual([1, before]);
+      for (const sql of [
+        "SELECT f.score(), 'commits'",
+        'SHOW CREATE FUNCTION f.commits',
+        'SHOW FIELDS FROM f.outer_view',
+      ])
+        await connection.query(sql);
+      expect(await who(connection, "SELECT mysql.phxsql_callers('commits') IS NULL AS name")).toBe('1');
+      await servers.both('DROP DATABASE f');
+      await eventually('the name is free again', async () => !(await refuses('SELECT 1 AS commits')));
+    },
+  );
 
   it('judges a prepared CALL again when its procedure has been replaced', async () => {
     await servers.both('CREATE PROCEDURE d.changes() DO 1');
