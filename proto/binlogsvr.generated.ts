@@ -1045,6 +1045,10 @@ export interface OwnAddress {
   'split': (number);
 }
 
+export interface OwnWrites {
+  'redefined': (string)[];
+}
+
 export interface Pause {
   'since': (number);
   'until': (number);
@@ -1488,6 +1492,7 @@ export interface Trust {
   'unlike': (number)[];
   'unproved': (number)[];
   'unlikeIfStopped': (number)[];
+  'ownWrites': (OwnWrites | null);
 }
 
 export interface Turn {

@@ -6,6 +6,7 @@ import { reasonOf } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { ROW_CONFLICTS } from '../../mysqld/applier/applier-errors.ts';
 import {
   barredDonors,
   chooseDonor,
@@ -334,6 +335,11 @@ export class Recloner {
       const text = 'it keeps its data, which may hold writes that are not in the log';
       throw new SetbackError({ kind: 'keepsData', text }, reason);
     }
+    if (mayHaveOnlyRightRows(cause, views.lastView?.trust)) {
+      this.#waitsFor = 'operator';
+      const text = 'it keeps its data, which may be the only right copy: it has not been compared since it was master';
+      throw new SetbackError({ kind: 'keepsData', text }, reason);
+    }
     const kind = await kindOf(context, cause);
     const terms = kind === 'empty' ? { mayDiffer: true } : given;
     const { donor, soleWith } = await this.#findAnother(context, reason, terms, kind !== 'empty');
@@ -578,6 +584,12 @@ export class Recloner {
     await this.#host.writeJournal(journal);
     this.#state = stateOf(journal, isFromMaster);
   }
+}
+
+/** A row that does not fit shows that the nodes differ, but not which of them has the rows that clients have read. */
+function mayHaveOnlyRightRows(cause: RecloneCause, trust: View['trust']): boolean {
+  if (cause.kind !== 'applierError' || !ROW_CONFLICTS.includes(cause.errno) || !trust?.ownWrites) return false;
+  return !trust.ownWrites.redefined.includes(cause.table) && ruleHolds('differing-data-is-kept');
 }
 
 /** Data that is only behind may be erased. Suspect data and uncompared DDL may be the only right copy, so they count as diverged. */

@@ -1,6 +1,6 @@
 /** Says which nodes have been compared since the last statement that could replicate wrongly. All functions are pure. */
 import { ruleHolds } from '../rules.ts';
-import { type CheckState, disputesIn, groupOf, type NodeProof } from './check-state.ts';
+import { type CheckState, disputesIn, groupOf, type NodeProof, subjectText } from './check-state.ts';
 
 /** The position from which a running mysqld has applied the log by itself. `id` changes with each start. */
 export type Attached = Readonly<{
@@ -46,6 +46,20 @@ export const mayBeAuthor = (
   epoch: number,
   node: number,
 ): boolean => (check.epoch === epoch ? (check.proof?.authors ?? []) : check.masters).includes(node);
+
+/** `redefined` are tables whose DDL has yet to be proved. That DDL is the likely cause if their rows differ. */
+export type OwnWrites = Readonly<{ redefined: readonly string[] }>;
+
+/**
+ * An ordinary write can replicate wrongly too, and only a whole pass shows that none has. Returns null unless the node
+ * has been master, and no pass under the master of `epoch` has found it equal.
+ */
+export function uncomparedWritesOf(check: CheckState, epoch: number, node: number): OwnWrites | null {
+  const { off, masters, equal, proof } = check;
+  const isEqual = equal?.epoch === epoch && equal.nodes.includes(node);
+  if (off !== '' || !masters.includes(node) || isEqual) return null;
+  return { redefined: proof?.subjects.map(subjectText) ?? [] };
+}
 
 const NAMED_MAX = 5;
 

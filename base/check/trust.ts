@@ -3,6 +3,7 @@
  * read ports all ask `trustOf`, or read its result from a node's view. Every function here is pure.
  */
 import { differingFrom, type Finding, groupOf, sidesOf, subjectText } from './check-state.ts';
+import type { OwnWrites } from './proof.ts';
 import { rightNodes } from './repair-verdict.ts';
 
 /**
@@ -37,6 +38,8 @@ export type Trust = Readonly<{
    * in that yet, so it may have the only right copy.
    */
   unlikeIfStopped?: readonly number[];
+  /** This node has written rows as master, and has not been found equal since. */
+  ownWrites?: OwnWrites | null;
 }>;
 
 export const FULL_TRUST: Trust = { suspects: [], unlike: [], unproved: [] };

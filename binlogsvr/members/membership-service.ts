@@ -2,7 +2,7 @@
 
 import { runTask } from '../../base/background.ts';
 import { instanceId, type NodeId } from '../../base/brands.ts';
-import { type Attached, mayBeAuthor, provedUpTo } from '../../base/check/proof.ts';
+import { type Attached, mayBeAuthor, provedUpTo, uncomparedWritesOf } from '../../base/check/proof.ts';
 import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -108,10 +108,14 @@ export class Membership {
     const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
     const unproved = members.filter((node) => this.provedUpTo(node, nodes) < state().definedAt);
     const isAuthor = unproved.includes(self) && mayBeAuthor(check, state().epoch, self);
-    const asAuthor = isAuthor && { unlikeIfStopped: members.filter((node) => node !== self) };
+    const ownWrites = self === state().master ? null : uncomparedWritesOf(check, state().epoch, self);
+    const asAuthor = {
+      ...(isAuthor && { unlikeIfStopped: members.filter((node) => node !== self) }),
+      ...(ownWrites && { ownWrites }),
+    };
     // Every view asks, and there is hardly ever anything to weigh.
     if (findings.length === 0 && !nodes.some(({ runs }) => runs?.unreadable || runs?.damaged || runs?.unlogged))
-      return unproved.length === 0 ? FULL_TRUST : { ...FULL_TRUST, unproved, ...asAuthor };
+      return { ...FULL_TRUST, unproved, ...asAuthor };
     const reports = nodes.flatMap(({ node, runs }) =>
       runs?.mysql ? [{ ...runs, node, unreadable: runs.unreadable === true }] : [],
     );

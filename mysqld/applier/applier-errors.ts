@@ -2,6 +2,9 @@
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import type { Row } from '../mysqld-admin.ts';
 
+/** A row is missing or duplicate, or a foreign key does not hold. */
+export const ROW_CONFLICTS: readonly number[] = [1032, 1062, 1451, 1452];
+
 /** The rows, tables or accounts that the transaction names are not what it expects. No retry can change that. */
 const CONFLICTS: ReadonlySet<number> = new Set([
   ...[1007, 1008, 1049], // A database exists, or does not.
@@ -9,7 +12,7 @@ const CONFLICTS: ReadonlySet<number> = new Set([
   ...[1054, 1060, 1061, 1091, 1176], // The same for a column or key.
   ...[1677, 13146], // A column has another type than on the master.
   ...[1812, 1814], // A tablespace is missing or discarded: IMPORT TABLESPACE reads a file that only the master has.
-  ...[1032, 1062, 1451, 1452], // Rows.
+  ...ROW_CONFLICTS,
   ...[1396, 3162, 1141, 1269], // Accounts.
   ...[1397, 1440], // XA (docs/SCHEDULES.md 1).
 ]);

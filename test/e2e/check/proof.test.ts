@@ -133,4 +133,34 @@ describe('a statement that all replicas apply wrongly', () => {
     const chosen = await write(ids(table));
     expect(await onAll(table)).toEqual([chosen, chosen, chosen]);
   });
+
+  test('also leaves it its data if an ordinary write has made the replicas differ', async () => {
+    const table = 's.customers_4';
+    const days = `SELECT id, CAST(day AS CHAR) AS day FROM ${table} ORDER BY id`;
+    await write(`CREATE TABLE ${table} (id INT PRIMARY KEY, at TIMESTAMP, day DATE AS (DATE(at)) STORED UNIQUE)`);
+    await repaired();
+    const first = await cluster.healthyMaster();
+    const asideBefore = setAside(first.id);
+    process.kill(first.pids.monitor as number, 'SIGSTOP');
+    // MySQL logs the zone only if the first write uses it, so the replicas get the day before.
+    await write(`SET time_zone = '+14:00'; BEGIN; INSERT INTO s.visits VALUES ();
+      INSERT INTO ${table} (id, at) VALUES (1, '2026-01-02 00:00'); COMMIT`);
+    const read = await write(days);
+    process.kill(cluster.managerPid, 'SIGSTOP');
+    try {
+      await cluster.killNode(first.id);
+      await eventually('another node leads', async () => ![null, first.id].includes((await cluster.status()).master));
+      expect(await write(days)).not.toEqual(read);
+      await write(`INSERT INTO ${table} (id, at) VALUES (2, '2026-01-02 12:00')`);
+    } finally {
+      process.kill(cluster.managerPid, 'SIGCONT');
+    }
+    await eventually('the node keeps its data', async () => (await cluster.node(first.id)).keepsData);
+    expect([await cluster.adminQuery(first.id, days), setAside(first.id)]).toEqual([read, asideBefore]);
+    const { master } = await cluster.status();
+    expect(await cluster.output('status')).toContain(`\`phxsql repair ${first.id} --from ${master}`);
+    await cluster.cli(['repair', String(first.id), '--from', String(master)]);
+    await repaired();
+    expect(await cluster.adminQuery(first.id, days)).toEqual(await write(days));
+  });
 });
