@@ -6,6 +6,7 @@ import {
   CompleteMultipartUploadCommand,
   CreateMultipartUploadCommand,
   DeleteObjectCommand,
+  DeleteObjectsCommand,
   GetObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
@@ -27,6 +28,8 @@ const ATTEMPTS = 5;
 const CONNECT_MS_MAX = 5_000;
 const SILENT_MS_MAX = 60_000;
 const REMOVALS_AT_ONCE = 8;
+/** DeleteObjects takes no more. */
+const BATCH_NAMES = 1000;
 
 export class S3Target implements Target {
   readonly url: string;
@@ -137,11 +140,35 @@ export class S3Target implements Target {
     });
   }
 
-  /** DeleteObjects would need fewer requests, but servers disagree about the checksum that it must carry. */
-  remove(names: readonly string[]): Promise<void> {
-    return inParallel(names, REMOVALS_AT_ONCE, async (name) => {
+  /** Not every server has DeleteObjects. So what it does not confirm is removed singly, which also names any error. */
+  async remove(names: readonly string[]): Promise<void> {
+    const left = new Set(names);
+    for (let from = 0; from < names.length - 1; from += BATCH_NAMES) {
+      const removed = await this.#removeBatch(names.slice(from, from + BATCH_NAMES)).catch(() => []);
+      if (removed.length === 0) break;
+      for (const name of removed) left.delete(name);
+    }
+    await inParallel([...left], REMOVALS_AT_ONCE, async (name) => {
       await this.#step('remove', name, this.#client.send(new DeleteObjectCommand(this.#object(name))));
     });
+  }
+
+  /** Returns the names whose removal the server has confirmed. */
+  async #removeBatch(names: readonly string[]): Promise<readonly string[]> {
+    const Objects = names.map((name) => ({ Key: this.#prefix + name }));
+    const command = new DeleteObjectsCommand({ Bucket: this.#bucket, Delete: { Objects } });
+    // The SDK has no option to send Content-MD5 in place of its own checksum here.
+    command.middlewareStack.add(
+      (next) => (args) => {
+        const { headers, body } = args.request as Readonly<{ headers: Record<string, string>; body: string }>;
+        for (const name of Object.keys(headers)) if (/^x-amz-(sdk-)?checksum-/.test(name)) delete headers[name];
+        headers['content-md5'] = hash('md5', body, 'base64');
+        return next(args);
+      },
+      { step: 'build', priority: 'low' },
+    );
+    const { Deleted = [] } = await this.#client.send(command);
+    return Deleted.map(({ Key = '' }) => Key.slice(this.#prefix.length));
   }
 
   async removeUnfinished(prefix: string, beforeMs: number): Promise<void> {

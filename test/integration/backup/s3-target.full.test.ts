@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
+import { S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { readIfThere, type Target } from '../../../backup/target/target.ts';
@@ -40,13 +41,18 @@ describe.runIf(FULL)('an S3 target', () => {
     expect(String(await readIfThere(neighbour, 'x/1'))).toBe('other');
   });
 
-  it('lists more than one page', async () => {
+  it('lists and removes more than one page', async () => {
     const target = await open(server.url('many'));
     const names = Array.from({ length: 1010 }, (_, i) => `f/${String(i).padStart(4, '0')}`);
     await inParallel(names, 16, (name) => target.put(name, Buffer.alloc(0)));
     expect((await target.list('')).map(({ name }) => name)).toEqual(names);
     expect([await target.listFew('f/'), (await target.listFew('f/100'))?.length]).toEqual([null, 10]);
     expect([await target.folders(''), await target.folders('f/')]).toEqual([['f'], []]);
+    const send = vi.spyOn(S3Client.prototype, 'send');
+    onTestFinished(() => send.mockRestore());
+    await target.remove(names.slice(1));
+    expect(send).toHaveBeenCalledTimes(2);
+    expect((await target.list('')).map(({ name }) => name)).toEqual([names[0]]);
   });
 
   it('uploads a large object in parts, and shows nothing of an upload that fails', async () => {

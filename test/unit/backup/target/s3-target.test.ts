@@ -48,6 +48,44 @@ test('Every upload carries the checksum that a bucket with Object Lock requires.
   expect(sizes).toEqual([0, 100, 20 * 2 ** 20, 7]);
 });
 
+const NAMES = Array.from({ length: 1002 }, (_, i) => `a&b/${i}`);
+const keysIn = (body: Buffer): readonly string[] => String(body).match(/<Key>.*?<\/Key>/g) ?? [];
+const confirming = (keys: readonly string[]): string => keys.map((key) => `<Deleted>${key}</Deleted>`).join('');
+
+test('Objects are removed 1,000 at a time, with Content-MD5 as the only checksum.', async () => {
+  const batches: number[] = [];
+  const target = await targetAt(({ headers }, _, body) => {
+    batches.push(keysIn(body).length);
+    if (Object.keys(headers).some((name) => name.includes('checksum'))) return null;
+    if (headers['content-md5'] !== hash('md5', body, 'base64')) return null;
+    return `<DeleteResult>${confirming(keysIn(body))}</DeleteResult>`;
+  });
+  await target.remove(NAMES);
+  expect(batches).toEqual([1000, 2]);
+});
+
+test.each([null, '<DeleteResult></DeleteResult>'])(
+  'If a server answers DeleteObjects with %s, each object is removed singly.',
+  async (answer) => {
+    const requests: string[] = [];
+    const target = await targetAt(({ method, url = '' }) => {
+      requests.push(method === 'POST' ? method : decodeURIComponent(url).replace(/^\/bucket\/prod\/|\?.*/g, ''));
+      return method === 'POST' ? answer : '';
+    });
+    await target.remove(NAMES);
+    expect(requests.sort()).toEqual(['POST', ...NAMES].sort());
+  },
+);
+
+test('An object that DeleteObjects could not remove is named in the error.', async () => {
+  const target = await targetAt(({ method }, _, body) => {
+    const [first, ...others] = keysIn(body);
+    const failed = `<Error>${first}<Code>AccessDenied</Code></Error>`;
+    return method === 'POST' ? `<DeleteResult>${failed}${confirming(others)}</DeleteResult>` : null;
+  });
+  await expect(target.remove(['a', 'b', 'c'])).rejects.toThrow('Cannot remove s3://bucket/prod/a:');
+});
+
 test('Unfinished uploads are ended on every page of their list.', async () => {
   const ended: unknown[] = [];
   const target = await targetAt(({ method }, query) => {
