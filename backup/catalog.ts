@@ -23,22 +23,24 @@ export type BackupEntry = Readonly<{ id: string; objects: readonly StoredObject[
 /** Both lists begin with the backup that holds the least of the log. */
 export type Catalog = Readonly<{ entries: readonly BackupEntry[]; complete: readonly Manifest[] }>;
 
-/** This takes two requests for each backup, whatever its size. Those in `wholly` have all their files listed. */
-export async function listBackups(
-  target: Target,
-  signal?: AbortSignal,
-  wholly: ReadonlySet<string> = new Set(),
-): Promise<Catalog> {
+/** This takes two requests for each backup, whatever its size. */
+export async function listBackups(target: Target, signal?: AbortSignal): Promise<Catalog> {
   const ids = (await target.folders(BACKUPS, signal)).filter(isBackupId);
   const found: BackupEntry[] = [];
   await inParallel(ids, MANIFESTS_AT_ONCE, async (id, index) => {
-    const folder = folderOf(id);
-    const objects = await (wholly.has(id) ? target.list(folder, signal) : target.listFew(folder, signal));
-    found[index] = await entryOf(target, id, objects, signal);
+    found[index] = await entryOf(target, id, await target.listFew(folderOf(id), signal), signal);
   });
   const byDate = found.filter(({ objects }) => objects?.length !== 0);
   const entries = inLogOrder(byDate, systemClock.wall());
-  return { entries, complete: entries.flatMap((entry) => (entry.state === 'complete' ? [entry.manifest] : [])) };
+  return { entries, complete: completeAmong(entries) };
+}
+
+export const completeAmong = (entries: readonly BackupEntry[]): readonly Manifest[] =>
+  entries.flatMap((entry) => (entry.state === 'complete' ? [entry.manifest] : []));
+
+/** Lists all files of one backup and checks their size, which takes a request for each 1,000 of them. */
+export async function listWholly(target: Target, id: string, signal?: AbortSignal): Promise<BackupEntry> {
+  return await entryOf(target, id, await target.list(folderOf(id), signal), signal);
 }
 
 /**

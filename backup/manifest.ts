@@ -94,6 +94,9 @@ export type Contents = Readonly<z.infer<typeof contentsSchema>>;
 
 export const folderOf = (id: string): string => `${BACKUPS}${id}/`;
 
+/** The name of a piece in its backup's folder, without the suffix of a packed file. */
+export const pieceName = (index: number): string => `data-${String(index).padStart(6, '0')}`;
+
 /** Such as 20260131T140000Z-3fa9. Ids sort by the time at which the backup began. */
 export function newBackupId(wallMs: number): string {
   return `${new Date(wallMs).toISOString().replace(/[-:]|\.\d+/g, '')}-${randomBytes(2).toString('hex')}`;

@@ -4,15 +4,19 @@ import { PhxError } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { formatGtid } from '../mysql/gtid/gtid.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
-import { type Archive, forComparing, listFiles } from './archive/files.ts';
+import { type Archive, type ArchiveFile, forComparing } from './archive/files.ts';
 import { readHead } from './archive/head.ts';
 import { transactionAt, unlessDamaged } from './archive/history.ts';
 import type { Manifest } from './manifest.ts';
 
 /** `backups` are in the order of the log. @throws PhxError DIVERGED */
-export async function requireOneHistory(archive: Archive, backups: readonly Manifest[]): Promise<void> {
+export async function requireOneHistory(
+  archive: Archive,
+  backups: readonly Manifest[],
+  files: readonly ArchiveFile[],
+): Promise<void> {
   if (backups.length === 0 || !ruleHolds('pruning-needs-one-history')) return;
-  const strangers = (await amongBackups(archive, backups)) ?? (await againstArchive(archive, backups));
+  const strangers = (await amongBackups(archive, backups)) ?? (await againstArchive(archive, backups, files));
   if (strangers === null) return;
   throw new PhxError(
     'DIVERGED',
@@ -37,8 +41,11 @@ async function amongBackups(archive: Archive, backups: readonly Manifest[]): Pro
   return null;
 }
 
-async function againstArchive(archive: Archive, backups: readonly Manifest[]): Promise<string | null> {
-  const files = await listFiles(archive);
+async function againstArchive(
+  archive: Archive,
+  backups: readonly Manifest[],
+  files: readonly ArchiveFile[],
+): Promise<string | null> {
   for (const { id, gtidSet, history } of backups) {
     if (history === undefined) continue;
     const position = GtidSet.parse(gtidSet).count();

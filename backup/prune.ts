@@ -1,16 +1,23 @@
 /** Removes old backups, and the part of the archive that only they needed. */
 
-import type { Fault } from '../base/check/fault.ts';
 import { PhxError } from '../base/errors.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import { readFaults } from './archive/fault-files.ts';
-import { ARCHIVE_FOLDER, type Archive, forComparing, listFiles, withoutDuplicates } from './archive/files.ts';
+import {
+  ARCHIVE_FOLDER,
+  type Archive,
+  type ArchiveFile,
+  forComparing,
+  listFiles,
+  withoutDuplicates,
+} from './archive/files.ts';
 import { startingFile } from './archive/read-files.ts';
-import { type Catalog, listBackups } from './catalog.ts';
-import { BACKUPS, folderOf, MANIFEST } from './manifest.ts';
+import { completeAmong, listBackups } from './catalog.ts';
+import { BACKUPS, folderOf, MANIFEST, type Manifest } from './manifest.ts';
 import { requireOneHistory } from './prune-guard.ts';
-import { ABANDONED_AFTER_MS, expiredBackups, lastRightBackup, type Retention } from './retention.ts';
+import { listForPruning } from './prune-listing.ts';
+import { ABANDONED_AFTER_MS, expiredBackups, type Retention } from './retention.ts';
 import { type BackupKey, requireKey } from './target/encryption.ts';
 import type { Target } from './target/target.ts';
 import { clockWarnings } from './wrong-clock.ts';
@@ -35,16 +42,22 @@ export async function pruneBackups(
 ): Promise<Pruned> {
   const { dryRun = false, signal } = options;
   const now = systemClock.wall();
-  const { entries, complete, faults } = await listForPruning({ target, key }, options, now);
-  const newer = entries.find(({ state }) => state === 'newer-format');
+  const catalog = await listBackups(target);
+  const newer = catalog.entries.find(({ state }) => state === 'newer-format');
   if (newer !== undefined) {
     throw new PhxError('STORE_FORMAT', `${newer.problem} Nothing was removed.`, {
       hint: 'Prune with the release of phxsql that wrote it, or a later one.',
     });
   }
-  const newest = complete.at(-1);
-  if (newest?.keyId != null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
-  await requireOneHistory({ target, key }, complete);
+  requireKeyOfNewest(catalog.complete, key);
+  const records = catalog.entries.map(({ manifest }) => manifest?.faults);
+  const faults = (await readFaults(forComparing({ target, key }), records))?.list ?? [];
+  const listed = await listFiles({ target });
+  await requireOneHistory({ target, key }, catalog.complete, listed);
+  const entries = await listForPruning(target, catalog.entries, options, now, faults);
+  const complete = completeAmong(entries);
+  // The newest may have turned out to be damaged.
+  requireKeyOfNewest(complete, key);
   const expired = expiredBackups(entries, options, now, faults);
   const kept = complete.filter(({ id }) => !expired.some((entry) => entry.id === id));
   if (!dryRun) {
@@ -58,8 +71,7 @@ export async function pruneBackups(
   }
   signal?.throwIfAborted();
   const gtidSets = kept.map(({ gtidSet }) => gtidSet);
-  const archive =
-    kept.length === 0 ? { files: 0, bytes: 0 } : await pruneArchive({ target, key }, gtidSets, { dryRun });
+  const archive = await pruneArchive({ target, key }, gtidSets, { dryRun, listed });
   return {
     removed: expired.map(({ id }) => id),
     kept: kept.map(({ id }) => id),
@@ -69,43 +81,24 @@ export async function pruneBackups(
   };
 }
 
-/**
- * Lists all files only of the backups that go, of the unfinished ones, and of the newest and the last right one before any
- * other goes. If such a one lacks files, it no longer counts, and the next takes its place.
- */
-async function listForPruning(
-  archive: Archive,
-  retention: Retention,
-  wallMs: number,
-): Promise<Catalog & Readonly<{ faults: readonly Fault[] }>> {
-  const wholly = new Set<string>();
-  for (;;) {
-    const catalog = await listBackups(archive.target, undefined, wholly);
-    const { entries } = catalog;
-    const records = entries.map(({ manifest }) => manifest?.faults);
-    const faults = (await readFaults(forComparing(archive), records))?.list ?? [];
-    const expired = expiredBackups(entries, retention, wallMs, faults);
-    const newest = expired.length === 0 ? [] : entries.filter(({ state }) => state === 'complete').slice(-1);
-    const right = expired.length === 0 ? [] : lastRightBackup(entries, faults);
-    const needed = [...expired, ...newest, ...right, ...entries.filter(({ state }) => state === 'unfinished')];
-    const unlisted = needed.filter(({ objects }) => objects === null);
-    if (unlisted.length === 0) return { ...catalog, faults };
-    for (const { id } of unlisted) wholly.add(id);
-  }
+function requireKeyOfNewest(complete: readonly Manifest[], key: BackupKey | null): void {
+  const newest = complete.at(-1);
+  if (newest?.keyId != null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
 }
 
 /**
  * Keeps the archive from the file at which the replay of each kept backup starts. That file holds the oldest XA
  * transaction that was prepared in the backup. Without a backup nothing is removed, because one may be under way.
+ * `listed` saves a listing of the archive. Files that have been added since then stay.
  */
 export async function pruneArchive(
   archive: Archive,
   keptGtidSets: readonly string[],
-  { dryRun = false }: Readonly<{ dryRun?: boolean | undefined }> = {},
+  { dryRun = false, listed }: Readonly<{ dryRun?: boolean | undefined; listed?: readonly ArchiveFile[] }> = {},
 ): Promise<Readonly<{ files: number; bytes: number }>> {
   if (keptGtidSets.length === 0) return { files: 0, bytes: 0 };
   const inAll = keptGtidSets.map((text) => GtidSet.parse(text)).reduce((a, b) => a.intersect(b));
-  const all = await listFiles(archive);
+  const all = listed ?? (await listFiles(archive));
   const files = withoutDuplicates(all);
   const from = files[await startingFile(archive, files, inAll)]?.from ?? 0;
   // A restore compares the backup's last transaction with the archive.

@@ -5,7 +5,15 @@ import { basename, join, relative } from 'node:path';
 import { PhxError } from '../base/errors.ts';
 import { inParallel } from '../base/parallel.ts';
 import { systemClock } from '../base/system/system-clock.ts';
-import { BACKUP_FORMAT, type Contents, folderOf, MANIFEST, type Manifest, manifestText } from './manifest.ts';
+import {
+  BACKUP_FORMAT,
+  type Contents,
+  folderOf,
+  MANIFEST,
+  type Manifest,
+  manifestText,
+  pieceName,
+} from './manifest.ts';
 import { PIECES_AT_ONCE, type Span, spansOfPieces } from './pieces.ts';
 import type { Watched } from './progress.ts';
 import type { BackupKey } from './target/encryption.ts';
@@ -55,7 +63,7 @@ export async function uploadBackup(options: UploadOptions): Promise<Manifest> {
     const report = (): void => onProgress?.({ stage: 'storing', doneBytes, totalBytes: dataBytes });
     report();
     await inParallel(spansOfPieces(files, pieceBytes), PIECES_AT_ONCE, async (spans, index) => {
-      pieces[index] = await put(`data-${String(index).padStart(6, '0')}`, read(spans));
+      pieces[index] = await put(pieceName(index), read(spans));
       report();
     });
     const listed: Contents = { folders, files, pieceBytes, pieces, ...(key !== null && { facts }) };
