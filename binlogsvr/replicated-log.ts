@@ -2,6 +2,7 @@
 
 import type { InstanceId, NodeId } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
+import { InvariantError } from '../base/invariant.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
@@ -36,6 +37,7 @@ import { RoundTrips } from './peers/round-trips.ts';
 import { type Lane, Proposals } from './proposals.ts';
 import { ReadBarriers } from './read-barriers.ts';
 import { LOG_VERSION } from './state/log-version.ts';
+import { assertLaterState } from './state/state-invariants.ts';
 import { apply } from './state/state-machine.ts';
 import type { Applied, ReplicatedState } from './state/state-types.ts';
 import { hasStore, type StoreName } from './state/store-name.ts';
@@ -85,7 +87,7 @@ export type ReplicatedLogOptions = RetentionOptions &
     bounds?: PaxosBounds;
     /** Receives the metrics. */
     meters?: LogMeters;
-    /** Called when the store has failed. The process must exit: an acceptor that cannot store votes must not answer. */
+    /** Called when the store has failed or an invariant is broken. The process must exit, so that it never votes again. */
     onFatal: (error: unknown) => void;
   }>;
 
@@ -636,7 +638,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   #step(input: Input): Effects {
-    const effects = this.#core.step(input);
+    const effects = this.#orStop(() => this.#core.step(input));
     for (const envelope of effects.sendNow) this.#outbox.send(envelope);
     this.#writer.add(effects.persist, effects.sendAfterPersist, writeStartOf(input, effects));
     for (const asked of effects.serveLearn) void this.retention.server.serve(asked.to, asked.from);
@@ -659,8 +661,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   #apply({ instance, value: bytes }: Chosen): void {
     const now = this.#options.clock.now();
     const value = decodeValue(bytes);
-    const { state, applied } = apply(this.#state, instance, value);
-    this.#state = state;
+    const { state, applied } = this.#orStop(() => apply(this.#state, instance, value));
+    this.#advanceTo(state);
     this.#leases.applied(value, applied.accepted, state);
     if (value.kind === 'renew' && applied.accepted) this.contact.renewed(this.leaseAgeMs);
     const judged = { state, accepted: applied.accepted };
@@ -676,7 +678,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   /** Called when a snapshot has been written to the store. This node's log continues after it. */
   #installed(state: ReplicatedState): void {
-    this.#state = state;
+    this.#advanceTo(state);
     this.#leases.installed(state);
     this.#applied.restart(state.appliedIndex);
     this.#proposals.skipped(state.appliedIndex);
@@ -690,6 +692,21 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#step({ kind: 'installed', upTo: state.appliedIndex });
     this.#conditions.poke(this.#options.clock.now());
     this.events.changed();
+  }
+
+  #advanceTo(state: ReplicatedState): void {
+    this.#orStop(() => assertLaterState(this.#state, state));
+    this.#state = state;
+  }
+
+  /** A caller may catch the error, as the handler of an RPC does. The node must not go on voting then. */
+  #orStop<T>(work: () => T): T {
+    try {
+      return work();
+    } catch (error) {
+      if (error instanceof InvariantError) this.#fatal(error, 'an invariant is broken');
+      throw error;
+    }
   }
 
   #written(after: readonly Envelope[], upTo: number): void {
@@ -752,9 +769,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#conditions.close();
   }
 
-  #fatal(error: unknown): void {
+  #fatal(error: unknown, why = 'store failed'): void {
     if (this.#stopped) return;
-    this.#options.log.event('store', 'store failed: this node stops', { reason: reasonOf(error) });
+    this.#options.log.event('store', `${why}: this node stops`, { reason: reasonOf(error) });
     this.#stop();
     this.#options.onFatal(error);
   }

@@ -9,6 +9,7 @@ import { Learner } from './learner.ts';
 import { LogWindow } from './log-window.ts';
 import { Pipeline } from './pipeline.ts';
 import { Proposer, type ProposerState } from './proposer.ts';
+import { assertStep } from './step-invariants.ts';
 import type { Effects, Entry, Holding, Input, ValueBytes } from './types.ts';
 
 export type PaxosOptions = Readonly<{
@@ -160,6 +161,7 @@ export class PaxosNode {
   }
 
   step(input: Input): Effects {
+    const before = { promised: this.promised, chosenUpTo: this.chosenUpTo, mayVote: this.mayVote };
     const effects = noEffects();
     switch (input.kind) {
       case 'message':
@@ -210,6 +212,7 @@ export class PaxosNode {
         input satisfies never;
     }
     this.#settle(effects);
+    assertStep(before, this, effects);
     return effects;
   }
 

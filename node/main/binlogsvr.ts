@@ -172,8 +172,7 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
       () => binlogsvr.services.view().members ?? [],
     ),
     onFatal: (error) => {
-      // An acceptor that cannot store its votes must not answer.
-      log.error('the store failed: this process ends', { reason: String(error) });
+      log.error('the log cannot go on: this process ends', { reason: String(error) });
       process.exit(1);
     },
   });

@@ -59,7 +59,7 @@ export const LOGGED_FAILURES: ByReason = {
     'subscription to binlogsvr ended',
     'snapshot dropped',
     'this node could not become the leader either',
-    'the store failed: this process ends',
+    'the log cannot go on: this process ends',
     'cannot compare replaying with cloning',
   ],
   'It concerns damage that the status shows already.': [
