@@ -257,6 +257,8 @@ export class ClusterClient implements AsyncDisposable {
 export const clusterAt = (where: Where, signal?: AbortSignal): ClusterClient =>
   new ClusterClient(() => sourceOf(where), systemClock, RPC, signal);
 
+export const clientOf = (source: StatusSource): ClusterClient => new ClusterClient(() => source, systemClock);
+
 export const viewsIn = (replies: Collected['replies']): readonly View[] =>
   [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
 

@@ -4,7 +4,6 @@ import type { NodeId } from '../base/brands.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/messages/ipc.ts';
 import { runCommand } from '../base/system/run-command.ts';
-import { systemClock } from '../base/system/system-clock.ts';
 import type { Electorate, NodeFacts } from '../chaos/history/event.ts';
 import { starve } from '../chaos/run/starver.ts';
 import {
@@ -22,8 +21,9 @@ import { allPids, NO_PIDS, readLivePids } from '../node/pids/pids-file.ts';
 import { identify, isAlive, type ProcessId } from '../node/pids/processes.ts';
 import { requestSwitchover } from '../node/status/request-switchover.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
-import { StatusCollector, type StatusSource } from '../node/status/status-collector.ts';
+import type { StatusSource } from '../node/status/status-collector.ts';
 import { problemsOf, problemText, verdictOf } from '../node/status/verdict.ts';
+import { type ClusterClient, clientOf } from './cluster-client.ts';
 
 // This file lets `phxsql chaos` inject faults into a cluster that is already running.
 
@@ -48,9 +48,9 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   readonly credentials: ChaosTarget['credentials'];
   readonly means: Means;
   readonly #source: StatusSource;
-  readonly #collector: StatusCollector;
+  readonly #cluster: ClusterClient;
   /** It never repeats a poll, so its answers describe the time at which it was asked. */
-  readonly #promptCollector: StatusCollector;
+  readonly #promptCluster: ClusterClient;
   readonly #dir: string | null;
   #last: ClusterStatus | null = null;
   /** The processes that are stopped by SIGSTOP, by node and kind. Several faults may have stopped the same process. */
@@ -66,8 +66,8 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   ) {
     this.name = name;
     this.#source = source;
-    this.#collector = new StatusCollector(source, systemClock);
-    this.#promptCollector = new StatusCollector({ ...source, patienceMs: 0 }, systemClock);
+    this.#cluster = clientOf(source);
+    this.#promptCluster = clientOf({ ...source, patienceMs: 0 });
     this.credentials = credentials;
     this.#dir = dir;
     const switchover = (): Promise<string> => this.#switchover();
@@ -109,7 +109,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   async view(): Promise<ClusterView> {
-    const status = await this.#collector.collect(STATUS_MS);
+    const status = await this.#cluster.status(STATUS_MS);
     this.#last = status;
     const { master, epoch, nodes, check } = status;
     const { severity, text } = verdictOf(status);
@@ -129,14 +129,14 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   async electorate(): Promise<Electorate> {
-    const { pause, nodes } = await this.#promptCollector.collect(ELECTORATE_MS);
+    const { pause, nodes } = await this.#promptCluster.status(ELECTORATE_MS);
     const voters = nodes.filter(({ kind, state }) => kind !== 'learner' && state !== 'removed');
     return { paused: pause !== undefined, voters: voters.map(factsOf) };
   }
 
   /** Returns the process ids that the node reports, or undefined for an unknown node. */
   async pids(node: number): Promise<NodePids | undefined> {
-    const { nodes } = await this.#collector.collect(STATUS_MS);
+    const { nodes } = await this.#cluster.status(STATUS_MS);
     return nodes.find(({ id }) => id === node)?.pids;
   }
 
@@ -160,7 +160,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
 
   /** Closes the connections to the nodes. */
   protected async close(): Promise<void> {
-    await Promise.all([this.#collector.close(), this.#promptCollector.close()]);
+    await Promise.all([this.#cluster.close(), this.#promptCluster.close()]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -206,7 +206,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   async #switchover(): Promise<string> {
-    const handed = requestSwitchover(this.#source, this.#collector, 0, SWITCHOVER_MS, () => {});
+    const handed = requestSwitchover(this.#source, this.#cluster.collector, 0, SWITCHOVER_MS, () => {});
     const { result, reason, from, to } = await handed.catch((error: unknown) => {
       throw error instanceof PhxError && error.code === 'NO_MASTER' ? new NotNow(error.message) : error;
     });
@@ -215,9 +215,9 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   async #addMember(): Promise<number> {
-    const before = new Set((await this.#collector.collect(STATUS_MS)).nodes.map(({ id }) => id));
+    const before = new Set((await this.#cluster.status(STATUS_MS)).nodes.map(({ id }) => id));
     await this.runMemberCommand('add');
-    const added = (await this.#collector.collect(STATUS_MS)).nodes.find(({ id }) => !before.has(id));
+    const added = (await this.#cluster.status(STATUS_MS)).nodes.find(({ id }) => !before.has(id));
     if (added === undefined) throw new PhxError('UNAVAILABLE', 'no node lists the member that was added');
     return added.id;
   }

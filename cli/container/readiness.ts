@@ -3,7 +3,7 @@
 import { delay } from '../../base/async.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
-import { StatusCollector } from '../../node/status/status-collector.ts';
+import { clientOf } from '../cluster-client.ts';
 import { sourceOf } from '../status-source.ts';
 
 const ASK_MS = 3_000;
@@ -14,9 +14,9 @@ const PAUSE_MS = 500;
  * that of Go the port with the server's name.
  */
 export async function announceWhenReady({ file, node, self, proxy }: NodeConfig): Promise<void> {
-  const collector = new StatusCollector(sourceOf({ dir: '', config: file, timeout: 0 }), clock);
+  await using cluster = clientOf(sourceOf({ dir: '', config: file, timeout: 0 }));
   for (; ; await delay(clock, PAUSE_MS)) {
-    const status = await collector.collect(ASK_MS).catch(() => null);
+    const status = await cluster.status(ASK_MS).catch(() => null);
     const own = status?.nodes.find(({ id }) => id === node);
     if (!status?.master || !own?.serving) continue;
     const line = (port: number): string =>
@@ -28,6 +28,6 @@ export async function announceWhenReady({ file, node, self, proxy }: NodeConfig)
         .map(line)
         .join(''),
     );
-    return await collector.close();
+    return;
   }
 }

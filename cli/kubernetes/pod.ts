@@ -12,12 +12,11 @@ import { adoptedFileOf } from '../../mysqld/host/files/adopted-file.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { type NodeConfig, readNodeConfig } from '../../node/config/config.ts';
 import { LogFollower } from '../../node/log-follower.ts';
-import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { clusterAt, viewsIn } from '../cluster-client.ts';
 import { runNode } from '../commands/node/node.ts';
 import { handleInterruption } from '../interruption.ts';
 import { say } from '../output.ts';
-import { sourceOf } from '../status-source.ts';
 import { CONFIG_FILE, DATA_DIR, type Part, podConfig } from './pod-config.ts';
 import { FOUNDERS, nodeOfPod, parseRestore, type Release } from './release.ts';
 import { setNodeAside } from './set-aside.ts';
@@ -60,19 +59,16 @@ export async function runPod(release: Release): Promise<void> {
   });
 }
 
+const OWN_CLUSTER = { dir: '', config: CONFIG_FILE, timeout: 0 };
+
 /** Waits for the other founders' answers. If one of them has a log, the cluster exists and must not be restored again. */
 async function othersAreEmpty(): Promise<boolean> {
   say('The restore begins when nodes 2 and 3 have confirmed that they have no data.');
-  const collector = new StatusCollector(sourceOf({ dir: '', config: CONFIG_FILE, timeout: 0 }), systemClock);
-  try {
-    for (; ; await delay(systemClock, 1000)) {
-      const { replies } = await collector.ask(ASK_MS);
-      const views = [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
-      if (views.some(({ baseline }) => baseline)) return false;
-      if (views.length === FOUNDERS - 1) return true;
-    }
-  } finally {
-    await collector.close();
+  await using cluster = clusterAt(OWN_CLUSTER);
+  for (; ; await delay(systemClock, 1000)) {
+    const views = viewsIn((await cluster.ask(ASK_MS)).replies);
+    if (views.some(({ baseline }) => baseline)) return false;
+    if (views.length === FOUNDERS - 1) return true;
   }
 }
 
@@ -95,8 +91,8 @@ async function untilWantedBack({ node, local, self, security }: NodeConfig): Pro
     const reply = await own.status(ASK_MS).catch(() => null);
     if (reply?.view.membership?.kind !== 'removed') continue;
     try {
-      const collector = new StatusCollector(sourceOf({ dir: '', config: CONFIG_FILE, timeout: 0 }), systemClock);
-      const { master, wantedVoters = 0 } = await collector.collect(ASK_MS).finally(() => collector.close());
+      await using cluster = clusterAt(OWN_CLUSTER);
+      const { master, wantedVoters = 0 } = await cluster.status(ASK_MS);
       // This node's own log ends at its removal, so only a cluster with a master has the present size.
       if (master !== null && wantedVoters >= node) return;
     } catch (error) {

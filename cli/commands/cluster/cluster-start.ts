@@ -18,8 +18,8 @@ import { createLogger } from '../../../node/logger.ts';
 import { MARK } from '../../../node/pids/processes.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { problemsOf, problemText } from '../../../node/status/verdict.ts';
+import { clientOf } from '../../cluster-client.ts';
 import { LiveView } from '../../live-view.ts';
 import {
   type Cluster,
@@ -101,14 +101,14 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
       manager.killAll().then(done.resolve, done.reject);
     },
   );
-  const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
+  const client = clientOf(statusSourceOf(dir, cluster));
   const refusalOfAll = watchRefusals(dir, cluster, (line) => view.say(line));
   manager.start();
   rotateLogs(join(dir, 'log'), systemClock, log);
   let announced = false;
   const watch = async (): Promise<void> => {
     while (!stopping) {
-      const status = await collector.collect();
+      const status = await client.status();
       if (stopping) return;
       const refusal = announced ? null : refusalOfAll();
       if (refusal !== null) {
@@ -125,7 +125,7 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
   };
   await Promise.race([watch().then(() => done.promise), done.promise]);
   view.say('The cluster has stopped.');
-  await collector.close();
+  await client.close();
   await lock.release();
   process.exit(0);
 }
@@ -190,13 +190,13 @@ async function waitReady(
   timeoutMs: number,
   check: () => Promise<void>,
 ): Promise<ClusterStatus> {
-  const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
+  const client = clientOf(statusSourceOf(dir, cluster));
   const deadline = systemClock.now() + timeoutMs;
   const changes = new StatusChanges();
   try {
     for (;;) {
       await check();
-      const status = await collector.collect();
+      const status = await client.status();
       if (isReady(status)) return status;
       const [worst] = problemsOf(status, ` --dir ${shellWord(dir)}`);
       // Waiting does not end that, and the nodes keep running so that the commands can reach them.
@@ -216,7 +216,7 @@ async function waitReady(
       await delay(systemClock, POLL_MS);
     }
   } finally {
-    await collector.close();
+    await client.close();
   }
 }
 

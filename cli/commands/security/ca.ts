@@ -9,9 +9,9 @@ import { nodeList } from '../../../base/text/wording.ts';
 import { DAY_MS } from '../../../node/pki/authority.ts';
 import { adminRequest, issueInto, mysqlRequest, nodeRequest, readAuthority } from '../../../node/pki/certificates.ts';
 import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '../../../node/pki/paths.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
 import type { CertificateStatus } from '../../../proto/binlogsvr-types.ts';
 import { certificatesIn } from '../../../proto/tls-files.ts';
+import { clientOf } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { beginAuthority, daysWithAuthority, finishAuthority, renew } from '../../local/certificate-rotation.ts';
 import { COPY_ADVICE, copyShared, knownServiceNames } from '../../local/cluster-certificates.ts';
@@ -159,9 +159,8 @@ async function waitUntilUsed(dir: string, cluster: Cluster, end: number, what: s
   const trusts = certificatesIn(readFileSync(caFileOf(caDirOf(dir)), 'utf8')).map(({ serialNumber }) => serialNumber);
   for (;;) {
     // Each poll opens new connections, so that they use the current certificates.
-    const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
-    const { replies } = await collector.ask();
-    await collector.close();
+    await using client = clientOf(statusSourceOf(dir, cluster));
+    const { replies } = await client.ask();
     const behind = cluster.nodes.filter(({ id }) => {
       const reply = replies.get(id);
       if (reply === undefined || 'error' in reply) return true;

@@ -5,13 +5,12 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { writeAtomically } from '../../../base/system/durable-file.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { fileErrorText } from '../../../base/system/text-file.ts';
 import { addressText, countOf } from '../../../base/text/wording.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
 import { type ClusterStatus, takesWrites } from '../../../node/status/status.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
+import { clientOf } from '../../cluster-client.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import { whereFlag } from '../../program-flags.ts';
 import { sourceOf } from '../../status-source.ts';
@@ -91,7 +90,7 @@ async function pollShards(file: ShardsFile, timeoutSeconds: number): Promise<rea
   return await Promise.all(
     sources.map(async ({ shard, source }) => ({
       shard,
-      status: await new StatusCollector(source, systemClock).collect(timeoutSeconds * 1000),
+      status: await clientOf(source).status(timeoutSeconds * 1000),
     })),
   );
 }
