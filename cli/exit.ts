@@ -1,5 +1,6 @@
 import { PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError } from '../base/invariant.ts';
+import { endIfInterrupted } from './interruption.ts';
 import { isVerbose, say } from './output.ts';
 
 /**
@@ -19,6 +20,20 @@ export async function exitOnError(run: () => Promise<void>): Promise<void> {
   } catch (error) {
     fail(error);
   }
+}
+
+/** Ends a command when its output is written. Connections to nodes that are down would keep the process alive. */
+export async function exitWith(status: number): Promise<never> {
+  for (const stream of [process.stdout, process.stderr]) {
+    if (stream.writableLength > 0) await new Promise((written) => stream.write('', written));
+  }
+  endIfInterrupted();
+  process.exit(status);
+}
+
+/** A command that prints until it is stopped has done its job when its reader closes the pipe. */
+export function exitWithReader(): void {
+  process.stdout.on('error', () => process.exit(0));
 }
 
 export function fail(error: unknown): never {

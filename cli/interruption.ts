@@ -124,8 +124,3 @@ export function goOnToTheEnd(): void {
 
 /** A command that has finished in spite of an interruption still tells its caller of it. */
 export const endIfInterrupted = (): void => end(true);
-
-export function exitWith(status: number): never {
-  endIfInterrupted();
-  process.exit(status);
-}

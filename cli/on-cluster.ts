@@ -2,7 +2,8 @@
 
 import type { Command } from 'commander';
 import type { ClusterClient } from './cluster-client.ts';
-import { exitWith, interruptibly } from './interruption.ts';
+import { exitWith } from './exit.ts';
+import { interruptibly } from './interruption.ts';
 import type { Where } from './status-source.ts';
 
 /** An interrupted command gets this long to call its work off and to release what it holds. */
@@ -37,9 +38,5 @@ export const onCluster =
     const status = await interruptibly(CALL_OFF_MS_MAX, (signal) =>
       run(clusterAt(flags, signal), ...([...command.processedArgs, flags, ...more] as Args)),
     );
-    for (const stream of [process.stdout, process.stderr]) {
-      if (stream.writableLength > 0) await new Promise((written) => stream.write('', written));
-    }
-    // Connections to nodes that are down would keep the process alive for a while.
-    exitWith(status);
+    await exitWith(status);
   };

@@ -1,7 +1,7 @@
 // Runs `phxsql internal container TASK ARGS`. Only the image's entry point (deploy/container/entrypoint.sh) calls it.
 
 import { PhxError } from '../../base/errors.ts';
-import { exitOnError } from '../exit.ts';
+import { exitOnError, exitWith } from '../exit.ts';
 
 const [task, ...args] = process.argv.slice(4);
 
@@ -13,5 +13,5 @@ await exitOnError(async () => {
     throw new PhxError('CONFIG_INVALID', 'The task must be node, init, restore, check-volume or return-volume.');
   }
   await (await import('./compose-setup.ts')).runSetup(task, args);
-  process.exit(0);
+  return await exitWith(0);
 });

@@ -1,7 +1,7 @@
 // Runs `phxsql internal kubernetes TASK`. Only the pods and jobs of the Helm chart (deploy/helm/phxsql) call it.
 
 import { PhxError } from '../../base/errors.ts';
-import { exitOnError } from '../exit.ts';
+import { exitOnError, exitWith } from '../exit.ts';
 import { readRelease } from './release.ts';
 
 const [, , , , task] = process.argv;
@@ -13,5 +13,5 @@ await exitOnError(async () => {
     throw new PhxError('CONFIG_INVALID', 'The task must be node, prepare, finish or renew.');
   }
   await (await import('./jobs.ts')).runJob(task, release);
-  process.exit(0);
+  return await exitWith(0);
 });

@@ -4,6 +4,7 @@ import { rotateLogs } from '../../node/log-rotation.ts';
 import { createLogger } from '../../node/logger.ts';
 import { DirLock } from '../../node/process/dir-lock.ts';
 import { onStopSignals } from '../../node/process/signals.ts';
+import { exitWith } from '../exit.ts';
 import { existingCluster } from './cluster-dir.ts';
 import { Manager, managerOf } from './manager.ts';
 
@@ -20,5 +21,5 @@ export async function runManager(dir: string): Promise<void> {
   manager.start();
   rotateLogs(join(dir, 'log'), systemClock, log);
   await stopped.promise;
-  process.exit(0);
+  return await exitWith(0);
 }

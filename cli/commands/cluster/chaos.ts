@@ -10,6 +10,7 @@ import { mysqlTls } from '../../../mysqld/host/connections/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readRootPassword } from '../../../node/config/old-secrets.ts';
 import { version } from '../../../node/entry.ts';
+import { exitWith } from '../../exit.ts';
 import { interruptibly } from '../../interruption.ts';
 import { absoluteDir, configFileOf, existingCluster, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, say } from '../../output.ts';
@@ -70,7 +71,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
 
 async function end({ json }: ChaosOptions, summary: Summary, text: string): Promise<never> {
   await (json ? printJson(summary) : print(text));
-  process.exit(summary.ok ? 0 : EXIT_FOUND);
+  return await exitWith(summary.ok ? 0 : EXIT_FOUND);
 }
 
 /**

@@ -20,6 +20,7 @@ import { onStopSignals } from '../../../node/process/signals.ts';
 import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 import { problemsOf, problemText } from '../../../node/status/verdict.ts';
 import { clientOf } from '../../cluster-client.ts';
+import { exitWith } from '../../exit.ts';
 import { LiveView } from '../../live-view.ts';
 import {
   type Cluster,
@@ -35,7 +36,7 @@ import { watchFirstStart } from '../../local/first-start.ts';
 import { Manager } from '../../local/manager.ts';
 import { watchRefusals } from '../../local/node-refusals.ts';
 import { lastLine } from '../../local/node-start.ts';
-import { say } from '../../output.ts';
+import { printJson, say } from '../../output.ts';
 import { StatusChanges } from '../../status-changes.ts';
 import { isReady } from '../../status-text.ts';
 
@@ -127,7 +128,7 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
   view.say('The cluster has stopped.');
   await client.close();
   await lock.release();
-  process.exit(0);
+  return await exitWith(0);
 }
 
 async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, json: boolean): Promise<void> {
@@ -175,9 +176,8 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
   });
   manager.unref();
   say(await howToConnect(dir, cluster, `phxsql cluster stop --dir ${shellWord(dir)}`));
-  const text = json ? `${JSON.stringify(status, null, 2)}\n` : '';
-  await new Promise<void>((resolve) => process.stdout.write(text, () => resolve()));
-  process.exit(0);
+  if (json) await printJson(status);
+  return await exitWith(0);
 }
 
 function managerLogOf(dir: string): string {

@@ -18,6 +18,7 @@ import { APPLY_SIGNAL } from '../../../node/process/apply-request.ts';
 import { limitHeapGrowth } from '../../../node/process/heap.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { pollCertificatesOnBeats } from '../../../proto/tls-files.ts';
+import { exitWith } from '../../exit.ts';
 
 /** Runs the node until a signal stops it. `afterStop` runs when all its processes have ended. */
 export async function runNode(file: string, afterStop: () => Promise<void> = async () => {}): Promise<void> {
@@ -50,7 +51,7 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   await node.stop();
   await endAllOf(config.dataDir, 'node', systemClock);
   await afterStop();
-  process.exit(0);
+  return await exitWith(0);
 }
 
 /** Run as root, the node would create files that its usual user cannot open afterwards. */

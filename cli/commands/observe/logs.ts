@@ -5,6 +5,7 @@ import { oneLine } from '../../../base/text/one-line.ts';
 import type { LogLine } from '../../../node/log-reader.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { factText } from '../../event-text.ts';
+import { exitWithReader } from '../../exit.ts';
 import { logsOf } from '../../node-logs.ts';
 import { print, say } from '../../output.ts';
 import { requireNode, type Where } from '../../status-source.ts';
@@ -45,7 +46,7 @@ export async function showLogs(cluster: ClusterClient, flags: LogsOptions): Prom
   const show = async (lines: readonly NodeLine[]): Promise<void> => {
     if (lines.length > 0) await print(lines.map(flags.json ? lineJson : lineText).join('\n'));
   };
-  process.stdout.on('error', () => process.exit(0)); // The reader has closed the pipe.
+  exitWithReader();
   const first = await readAll();
   await show(first.slice(Math.max(0, first.length - flags.lines)));
   while (flags.follow) {

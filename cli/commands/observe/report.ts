@@ -2,6 +2,7 @@ import { accessSync, closeSync, constants, existsSync, openSync, rmSync, writeFi
 import { resolve } from 'node:path';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { packReport } from '../../../node/report/archive.ts';
+import { exitWith } from '../../exit.ts';
 import { print } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { gatherParts } from './report-parts.ts';
@@ -25,7 +26,7 @@ export async function writeReport(flags: ReportOptions): Promise<void> {
     writeNewFile(file, bytes);
     await print(`${listing}\n\nThe report is in ${file}. Read it before you share it.`);
   }
-  process.exit(0);
+  return await exitWith(0);
 }
 
 /** An invalid configuration is worth a report, but a mistyped path is not. */

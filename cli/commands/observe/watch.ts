@@ -1,5 +1,6 @@
 import { delay } from '../../../base/async.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
+import { exitWithReader } from '../../exit.ts';
 import { LiveView } from '../../live-view.ts';
 import { whereFlag } from '../../program-flags.ts';
 import type { Where } from '../../status-source.ts';
@@ -9,7 +10,7 @@ export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 /** `phxsql watch`: shows the status until Ctrl-C. */
 export async function watch(cluster: ClusterClient, flags: WatchOptions): Promise<number> {
   const view = new LiveView(process.stdout, whereFlag(flags));
-  process.stdout.on('error', () => process.exit(0)); // The reader has closed the pipe.
+  exitWithReader();
   for (;;) {
     const status = await cluster.status();
     if (flags.json) process.stdout.write(`${JSON.stringify(status)}\n`);

@@ -11,6 +11,7 @@ import { readPasswords } from '../../../node/config/secret-file.ts';
 import { type ClusterStatus, takesWrites } from '../../../node/status/status.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { clientOf } from '../../cluster-client.ts';
+import { exitWith } from '../../exit.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import { whereFlag } from '../../program-flags.ts';
 import { sourceOf } from '../../status-source.ts';
@@ -38,8 +39,7 @@ export async function showShards(path: string, flags: ShardsStatusOptions): Prom
   );
   if (flags.json) await printJson({ shards });
   else await print(shardsText(shards));
-  // Connections to nodes that are down would keep the process alive for a while.
-  process.exit(shards.every(({ status }) => takesWrites(status)) ? 0 : 1);
+  return await exitWith(shards.every(({ status }) => takesWrites(status)) ? 0 : 1);
 }
 
 export async function writeEngineConfig(path: string, flags: ShardsConfigOptions): Promise<void> {
@@ -62,7 +62,7 @@ export async function writeEngineConfig(path: string, flags: ShardsConfigOptions
   const names = files.map(([name]) => name);
   const text = `Wrote ${names.join(', ')} for ${countOf(ports.length, 'shard')} to ${flags.out}.`;
   await report(flags.json, { out: flags.out, files: names, engineName, shards: ports }, text);
-  process.exit(0);
+  return await exitWith(0);
 }
 
 function portsOf({ shard: { name }, status }: Polled): ShardPorts {

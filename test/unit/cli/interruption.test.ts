@@ -42,7 +42,8 @@ describe('an interrupted process', () => {
   async function interrupt(name: string, code: string, signal: NodeJS.Signals = 'SIGINT', again = false) {
     const module = new URL('../../../cli/interruption.ts', import.meta.url).href;
     const script = `import { once } from 'node:events';
-      import { endIfInterrupted, exitWith, goOnToTheEnd, handleInterruption, interruptibly, postponeInterruption } from '${module}';
+      import { endIfInterrupted, goOnToTheEnd, handleInterruption, interruptibly, postponeInterruption } from '${module}';
+      import { exitWith } from '${new URL('exit.ts', module)}';
       setInterval(() => {}, 1e6);
       const handling = handleInterruption('${name}', false);
       ${code}`;
@@ -59,7 +60,7 @@ describe('an interrupted process', () => {
   }
 
   const running = (ms: number, body: string): string =>
-    `exitWith(await interruptibly(${ms}, async (signal) => { ${HOLDS} ${WAITS} ${body} }));`;
+    `await exitWith(await interruptibly(${ms}, async (signal) => { ${HOLDS} ${WAITS} ${body} }));`;
 
   it.each(['SIGINT', 'SIGTERM'] as const)('releases what it holds, and then ends by %s', async (signal) => {
     const code = running(60_000, 'signal.throwIfAborted();');
