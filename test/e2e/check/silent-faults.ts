@@ -236,7 +236,7 @@ export const REPAIRED: readonly Fault[] = [
   {
     name: 'order_of_cascades',
     row: 'whose referenced key is not unique',
-    tables: `/*!80400 SET restrict_fk_on_non_standard_key = OFF */; CREATE TABLE p (k INT, v INT, KEY (k));
+    tables: `SET @unused = 0 /*!80400 , restrict_fk_on_non_standard_key = OFF */; CREATE TABLE p (k INT, v INT, KEY (k));
       CREATE TABLE c (id INT PRIMARY KEY, k INT, FOREIGN KEY (k) REFERENCES p (k) ON UPDATE CASCADE);
       INSERT INTO p VALUES (1, 1), (2, 2); INSERT INTO c VALUES (1, 1), (2, 2)`,
     statement: 'UPDATE p SET k = k + 1 ORDER BY k DESC',
