@@ -5,6 +5,8 @@ import { shellWord } from '../../../base/text/wording.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { markOf, unitOf } from '../../../node/pids/processes.ts';
+import { isStopped, lacksVote } from '../../../node/status/nodes-to-start.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
@@ -77,7 +79,7 @@ export async function stopNode(
   return 0;
 }
 
-/** Returns when the node is healthy. */
+/** Returns when the node is healthy, or when it cannot be until more nodes are started. */
 export async function startStopped(
   cluster: ClusterClient,
   which: number | undefined,
@@ -87,13 +89,24 @@ export async function startStopped(
   requireAgreement(node, flags, (await cluster.ask(ASK_MS_MAX)).replies);
   const check = flags.config === undefined ? () => {} : startNode(readNodeConfig(flags.config)).check;
   if (flags.config === undefined) await mark(flags, node, false);
+  let isAlone = false;
   await until(cluster, flags.timeout * 1000, async () => {
     check();
-    const why = notBack(await cluster.poll(), node);
+    const looked = await cluster.poll();
+    isAlone = waitsForStarts(looked.status, node);
+    const why = isAlone ? null : notBack(looked, node);
     return why === null ? null : `Node ${node} was started, but is not healthy yet: ${why}`;
   });
-  await report(flags.json, { node, stopped: false }, `node ${node} is up`);
+  const text = isAlone ? `node ${node} runs, but cannot serve until more voters are started` : `node ${node} is up`;
+  await report(flags.json, { node, stopped: false }, text);
   return 0;
+}
+
+/** The node runs with its vote, but so many voters are stopped that the others are no majority. */
+function waitsForStarts({ nodes, voters }: ClusterStatus, node: number): boolean {
+  const stopped = nodes.filter((each) => each.kind !== 'learner' && isStopped(each));
+  const runs = nodes.some((each) => each.id === node && each.reachable && each.state !== 'failed' && !lacksVote(each));
+  return runs && stopped.length * 2 >= voters.total;
 }
 
 /** Records the wish in cluster.json. The cluster's manager carries it out. */

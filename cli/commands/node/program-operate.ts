@@ -106,7 +106,10 @@ Examples:
     )
     .action(onCluster(async () => (await import('./node-stop.ts')).stopNode));
   where(node.command('start').description('start a node on this machine in the background'))
-    .addHelpText('after', '\nExamples:\n  phxsql node start 3\n  phxsql node start --config /etc/phxsql/node.toml\n')
+    .addHelpText(
+      'after',
+      '\nIt returns when the node is healthy, or as soon as it runs if too many other voters are stopped for a majority.\n\nExamples:\n  phxsql node start 3\n  phxsql node start --config /etc/phxsql/node.toml\n',
+    )
     .action(onCluster(async () => (await import('./node-stop.ts')).startStopped));
 }
 

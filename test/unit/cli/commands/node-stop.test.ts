@@ -1,0 +1,54 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { nodeId } from '../../../../base/brands.ts';
+import { startStopped } from '../../../../cli/commands/node/node-stop.ts';
+import { ensureNodes, planCluster, writeCluster, writeSecrets } from '../../../../cli/local/cluster-dir.ts';
+import { identify } from '../../../../node/pids/processes.ts';
+import { DirLock } from '../../../../node/process/dir-lock.ts';
+import type { Reply } from '../../../../node/status/reply.ts';
+import { fakeCluster } from '../../../support/fakes/fake-cluster.ts';
+import { failedCall, up } from '../../../support/fakes/status-replies.ts';
+
+const STOPPED = failedCall(
+  'status at 127.0.0.1:1: No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:1',
+);
+const WAITS = up(2, { quorum: false }, { role: 'recovering', servingReads: false, reason: 'waits for a majority' });
+
+let dir = '';
+let lock: DirLock;
+let said: string[] = [];
+
+/** This process stands in for the manager of the directory. */
+beforeEach(async () => {
+  dir = mkdtempSync(join(tmpdir(), 'phxsql-node-stop-'));
+  lock = await DirLock.take(dir, () => null);
+  writeSecrets(dir, 'password');
+  writeCluster(dir, planCluster(3, 0));
+  ensureNodes(dir, planCluster(3, 0));
+  mkdirSync(join(dir, 'run'), { recursive: true });
+  writeFileSync(join(dir, 'run', 'manager.json'), JSON.stringify(identify(process.pid)));
+  said = [];
+  vi.spyOn(process.stderr, 'write').mockImplementation((text) => said.push(String(text).trim()) > 0);
+});
+afterEach(async () => {
+  await lock.release();
+  vi.restoreAllMocks();
+  rmSync(dir, { recursive: true });
+});
+
+const clusterOf = (...replies: readonly Reply[]) =>
+  fakeCluster(
+    () => replies,
+    () => ({ setOperation: async () => ({ result: 'done', holder: null }) }),
+    undefined,
+    { nodeDirs: new Map([[nodeId(2), join(dir, 'node-2')]]) },
+  );
+
+it('node start returns while too few voters run, so that the next one can be started', async () => {
+  expect(await startStopped(clusterOf(STOPPED, WAITS, STOPPED), 2, { dir, timeout: 5 })).toBe(0);
+  expect(said).toEqual(['node 2 runs, but cannot serve until more voters are started']);
+  await expect(startStopped(clusterOf(STOPPED, WAITS, up(3)), 2, { dir, timeout: 5 })).rejects.toThrow('not healthy');
+  await expect(startStopped(clusterOf(STOPPED, STOPPED, STOPPED), 2, { dir, timeout: 5 })).rejects.toThrow('is down');
+});
