@@ -81,7 +81,7 @@ export function refusalAdvice(
   return {
     what: `writes are refused, because ${tooLittleSpace(full)}`,
     next: [
-      'Reads work, and writes resume by themselves when a majority of the voters has room.',
+      'Reads work, and writes resume by themselves when the master and a majority of the voters have room.',
       ...needs,
       `Run \`phxsql disk free${where}\`, or add space. Only as a last resort, give up a table that is large enough, with`,
       `\`phxsql disk drop SCHEMA.TABLE${where}\` or \`phxsql disk truncate SCHEMA.TABLE${where}\`.`,

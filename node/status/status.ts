@@ -37,7 +37,7 @@ import { isLate, type Trouble, whyUnknown } from './unasked.ts';
 import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 import { type Warning, warningText } from './warning.ts';
 import { type WayBackStatus, wayBackStatusIn } from './way-back-status.ts';
-import { type Backlog, backlogOf, isCandidate, stallOf, type WritesStalled } from './write-status.ts';
+import { type Backlog, backlogOf, type Candidate, candidateOf, stallOf, type WritesStalled } from './write-status.ts';
 
 /** These keys hold the values behind a status's sentences. They are symbols, so that they stay out of its JSON. */
 export const WARNINGS: unique symbol = Symbol('warnings');
@@ -101,8 +101,8 @@ export type ClusterStatus = Readonly<{
   warnings: readonly string[];
   /** The warnings that are not among a node's troubles. */
   [WARNINGS]: readonly Warning[];
-  /** The nodes of which nothing is known that would keep them from being master. */
-  [CANDIDATES]: readonly number[];
+  /** The nodes that could be master, if need be after a start or a change of their settings. */
+  [CANDIDATES]: readonly Candidate[];
   nodes: readonly NodeState[];
 }> &
   Readers &
@@ -329,7 +329,7 @@ function mergeOneHistory(
     ...(check === null ? {} : { check }),
     warnings: [...[...views.values()].flatMap(warningsOf), ...warnings].map(warningText),
     [WARNINGS]: warnings,
-    [CANDIDATES]: cluster.nodes.map(({ id }) => id).filter((id) => isCandidate(memberOf(id), views.get(id))),
+    [CANDIDATES]: cluster.nodes.flatMap(({ id }) => candidateOf(id, memberOf(id), views.get(id), newest) ?? []),
     nodes: cluster.nodes.map((node) => {
       const reply = replies.get(node.id) ?? { error: 'not asked' };
       const state = nodeState(node, kindOf(node.id), reply, livePids.get(node.id) ?? NO_PIDS, newest, master);

@@ -1,16 +1,17 @@
 import { isAlarm } from '../../base/check/check-state.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
+import { TRUSTED_FIRST_MS } from '../../binlogsvr/election/candidacy.ts';
 import { describeTrouble, type Trouble } from '../../mysqld/troubles.ts';
 import { ADDRESS_ADVICE } from './address-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { alarmOf, checkWarnings } from './data/check-status.ts';
 import { damageAdvice } from './data/damage-status.ts';
 import { copyAdvice, historyAdvice } from './data/history-status.ts';
-import { lowDiskAdvice, refusalAdvice, tooLittleSpace } from './disk-status.ts';
+import { lowDiskAdvice, refusalAdvice } from './disk-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
 import { hasTrouble } from './node-troubles.ts';
-import { fullVoters, hasCandidate, isStopped, lacksVote, missingVoters, nodesToStart } from './nodes-to-start.ts';
+import { isReturn, isStopped, lacksVote, type Plan, plansOf, planText } from './nodes-to-start.ts';
 import { pauseText } from './pause-status.ts';
 import { plainWords } from './plain-words.ts';
 import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
@@ -158,7 +159,10 @@ const hasHistoryProblem = (status: ClusterStatus): boolean => historyProblems(st
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
   const refusal = refusalAdvice(status, where);
   if (refusal !== null) {
-    const next = startingFirst(status, where, refusal.next);
+    const plans = plansOf(status);
+    // The refusal has its own words for making room.
+    const needsMore = plans.some(({ steps }) => steps.some(({ kind }) => kind !== 'free'));
+    const next = needsMore ? `${planAdvice(plans, status, where)} ${refusal.next}` : refusal.next;
     return [{ level: 'error', check: 'disk', node: 0, what: refusal.what, next }];
   }
   if (status.writesStopped === null) return stallProblems(status, where);
@@ -194,64 +198,73 @@ const isOut = (node: NodeState): boolean =>
 
 function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (hasHistoryProblem(status)) return '';
+  const plans = plansOf(status);
+  const advice = planAdvice(plans, status, where);
   if (lacksVotes(status)) {
     const nodes = nodeList(withoutVote(status));
     const next = `No master can be elected while ${nodes} cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.`;
-    return startingFirst(status, where, status.epoch === 0 ? `${next} ${LOST_LOG_ADVICE}` : next);
-  }
-  if (hasMajority(status) && status.pause !== undefined) {
-    const next = `Automatic failover is paused. Bring the last master back, or run \`phxsql resume${where}\`.`;
-    return startingFirst(status, where, next);
+    return `${advice} ${next} ${status.epoch === 0 ? LOST_LOG_ADVICE : ''}`.trim();
   }
   if (isMoving(status)) {
-    return `Nodes have moved. Make sure that all of them run. ${ADDRESS_ADVICE}`;
+    const moved = `Nodes have moved. Make sure that all of them run. ${ADDRESS_ADVICE}`;
+    return plans[0]?.steps.every(isReturn) ? moved : `${moved} ${advice}`.trim();
   }
-  if (hasMajority(status) && status.epoch === 0) {
-    return `A new cluster elects its master when mysqld has started. ${LOST_LOG_ADVICE}`;
+  if (!hasMajority(status)) return scaledDownAdvice(status) ?? majorityAdvice(plans, status, where);
+  if (status.epoch === 0) return `A new cluster elects its master when mysqld has started. ${LOST_LOG_ADVICE}`;
+  if (advice !== '') return advice;
+  const { backlog, nodes } = status;
+  // A node that has been elected has applied the whole log, whatever the others lack.
+  const waits =
+    backlog !== undefined && !nodes.some(({ elected, reachable }) => elected && reachable)
+      ? `A failover waits until a replica has applied the whole log. Node ${backlog.node} is closest, and ${backlog.what}.`
+      : null;
+  const [plan] = plans;
+  if (plan === undefined) return `${NO_CANDIDATE_ADVICE} ${waits ?? ''}`.trim();
+  const { node, suspect, wasMaster } = plan.leader;
+  if (status.pause !== undefined)
+    return `Node ${node} takes writes again when it is ready. Automatic failover is paused, so no other node takes over unless you run \`phxsql resume${where}\`.`;
+  if (suspect !== '' && !wasMaster)
+    return (
+      waits ??
+      `A failover takes up to ${durationText(TRUSTED_FIRST_MS)} longer than usual. Node ${node} waits for a trusted node, because ${suspect}.`
+    );
+  return waits ?? `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
+}
+
+function majorityAdvice(plans: readonly Plan[], status: ClusterStatus, where: string): string {
+  const { nodes, voters } = status;
+  if (nodes.every((node) => isStopped(node) && isLoopback(node.rpc.host))) {
+    return IN_CONTAINER ? CONTAINER_ADVICE : `Start the cluster with \`phxsql cluster start --detach${where}\`.`;
   }
-  if (hasMajority(status)) {
-    const start = startAdvice(status, where);
-    if (start !== null) return start;
-    const full = fullVoters(status);
-    if (full.length > 0 && missingVoters(status) > 0)
-      return `A new master will refuse writes, because ${tooLittleSpace(full)}. Run \`phxsql disk free${where}\`, or add space.`;
-    if (!hasCandidate(status)) return NO_CANDIDATE_ADVICE;
-    const { backlog, nodes } = status;
-    // A node that has been elected has applied the whole log, whatever the others lack.
-    if (backlog !== undefined && !nodes.some(({ elected, reachable }) => elected && reachable))
-      return `A failover waits until a replica has applied the whole log. Node ${backlog.node} is closest, and ${backlog.what}.`;
-    return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
+  const down = nodes.filter(({ reachable, kind }) => !reachable && kind !== 'learner');
+  const missing = Math.floor(voters.total / 2) + 1 - voters.reachable;
+  const lost = voters.reachable === 0 ? '' : ` ${LOST_VOTERS_ADVICE}`;
+  // Only a node that answers can tell of a pause, and of the members that may be elected.
+  const [plan] = nodes.some(({ reachable }) => reachable) ? plans : [];
+  if (plan !== undefined) {
+    const { leader, steps } = plan;
+    const isSure = !steps.some(({ kind }) => kind === 'bringBack');
+    const anyWillDo = steps.length === missing && steps.every((step) => isReturn(step) && step.node.id !== leader.node);
+    if (!anyWillDo || (isSure && !down.every(isStopped)))
+      return `${planAdvice(plans, status, where)}${isSure ? '' : lost}`;
   }
-  const scaledDown = scaledDownAdvice(status);
-  if (scaledDown !== null) return scaledDown;
-  const down = status.nodes.filter(({ reachable, kind }) => !reachable && kind !== 'learner');
-  if (status.nodes.every((node) => isStopped(node) && isLoopback(node.rpc.host))) {
-    if (IN_CONTAINER) return CONTAINER_ADVICE;
-    return `Start the cluster with \`phxsql cluster start --detach${where}\`.`;
-  }
-  const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
-  const start = startAdvice(status, where);
-  const anyWillDo = down.every(isStopped) && hasCandidate(status) && nodesToStart(status).length === missing;
-  if (start !== null && !anyWillDo) return start;
-  const whom = `${missing < down.length ? `at least ${missing} of ` : ''}${nodeList(down.map(({ id }) => id))}`;
-  const lost = status.voters.reachable === 0 ? '' : ` ${LOST_VOTERS_ADVICE}`;
   const late = down.filter((node) => saysLate(nodeFailureOf(node))).map(({ id }) => id);
-  if (late.length < missing) return `Bring back ${whom}.${lost}`;
-  return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
+  if (late.length >= missing)
+    return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
+  const least = plan !== undefined && missing < down.length ? `at least ${missing} of ` : '';
+  return `Bring back ${least}${nodeList(down.map(({ id }) => id))}.${lost}`;
 }
 
-function startingFirst(status: ClusterStatus, where: string, otherwise: string): string {
-  const start = startAdvice(status, where);
-  return start === null ? otherwise : `${start} ${otherwise}`;
-}
-
-function startAdvice(status: ClusterStatus, where: string): string | null {
-  const stopped = nodesToStart(status);
-  if (stopped.length === 0) return null;
-  const steps = stopped
-    .flatMap((node) => outOfService(node, status, where))
-    .map(({ node, next }) => (stopped.length === 1 ? next : next.replace(/^Start it /, `Start node ${node} `)));
-  return `Writes resume when ${nodeList(stopped.map(({ id }) => id))} ${stopped.length === 1 ? 'runs' : 'run'} again. ${[...new Set(steps)].join(' ')}`;
+/** Returns '' if the operator has nothing to do, or nothing is known to help. */
+function planAdvice([first, second]: readonly Plan[], status: ClusterStatus, where: string): string {
+  if (first === undefined || first.steps.length === 0) return '';
+  const text = (plan: Plan): string => {
+    const { node, suspect, wasMaster } = plan.leader;
+    const risk = suspect === '' || wasMaster ? '' : ` Node ${node} is not trusted, because ${suspect}.`;
+    return `${planText(plan, where, (each) => outOfService(each, status, where)[0]?.next ?? '')}${risk}`;
+  };
+  const otherwise = second === undefined ? '' : ` Without node ${first.leader.node}, they resume ${text(second)}`;
+  return `Writes resume ${text(first)}${otherwise}`;
 }
 
 const withoutVote = ({ nodes }: ClusterStatus): readonly number[] => nodes.filter(lacksVote).map(({ id }) => id);

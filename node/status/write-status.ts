@@ -1,5 +1,6 @@
 // Finds what keeps clients from writing although the master holds its lease, and what a failover has to wait for.
 
+import { suspicionOf } from '../../base/check/trust.ts';
 import { durationText } from '../../base/text/wording.ts';
 import { stallText } from '../../mysqld/troubles.ts';
 import type { MemberStatus, NodeStatus, View } from '../../proto/binlogsvr-types.ts';
@@ -46,12 +47,38 @@ export function backlogOf(nodes: readonly NodeStatus[]): Backlog | null {
   return backlogs.some(({ what }) => what === '') ? null : (backlogs[0] ?? null);
 }
 
-/** Whether a node is master or could become it, if need be after a wait. `view` is absent if the node does not answer. */
-export function isCandidate(member: MemberStatus | undefined, view: View | undefined): boolean {
+/** A node that is master or could become it, once it runs and these settings allow that. */
+export type Candidate = Readonly<{
+  node: number;
+  /** It is the master or was the last one, so a pause does not keep it from being elected. */
+  wasMaster: boolean;
+  inMaintenance: boolean;
+  isNeverElected: boolean;
+  /** Why its data is not trusted, or ''. */
+  suspect: string;
+}>;
+
+/** Returns null if the node cannot become master. `view` is absent if it does not answer. */
+export function candidateOf(
+  node: number,
+  member: MemberStatus | undefined,
+  view: View | undefined,
+  newest: View | null,
+): Candidate | null {
   const { kind = 'voter', election = 'neutral', maintenance = false } = member ?? {};
-  if (kind !== 'voter' || election === 'never' || maintenance) return false;
-  if (view === undefined) return true;
-  return view.voting && view.needsClone === '' && view.agent?.role !== 'failed' && !view.agent?.cloneBase;
+  if (kind !== 'voter' || (view !== undefined && !isFit(view))) return null;
+  return {
+    node,
+    wasMaster: newest?.master === node,
+    inMaintenance: maintenance,
+    isNeverElected: election === 'never',
+    suspect: suspicionOf((view ?? newest)?.trust?.suspects ?? [], node),
+  };
+}
+
+function isFit({ voting, needsClone, agent }: View): boolean {
+  const hasStopped = agent?.role !== 'master' && (agent?.applierError || agent?.reclone?.waitsFor === 'operator');
+  return voting && needsClone === '' && agent?.role !== 'failed' && !agent?.cloneBase && !hasStopped;
 }
 
 const ddlPercent = ({ view }: NodeStatus): number => view.agent?.ddl?.percent ?? 0;

@@ -74,7 +74,13 @@ const HEALTHY: ClusterStatus = {
   mastership: { since: new Date(Date.now() - 1_595_000).toISOString(), why: 'mysqld of node 1 ended' },
   flow: { delayMs: 0, candidate: 1, candidateLagMs: 12, predictedFailoverMs: 4900 },
   warnings: [],
-  [CANDIDATES]: [1, 2, 3],
+  [CANDIDATES]: [1, 2, 3].map((node) => ({
+    node,
+    wasMaster: node === 1,
+    inMaintenance: false,
+    isNeverElected: false,
+    suspect: '',
+  })),
   [WARNINGS]: [],
   nodes: [node(1, 'slave', { lagMs: 140 }), node(2, 'master'), node(3, 'slave', { lagMs: 35 })],
 };

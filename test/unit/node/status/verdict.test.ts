@@ -16,6 +16,7 @@ const DROPPED: Reply = failedCall('status at 127.0.0.1:17010: No connection esta
 const WRONG_SECRET: Reply = failedCall(
   'status at 127.0.0.1:17010: the caller does not hold the secret of this cluster',
 );
+const PAUSED = { quorum: false, pause: { by: 'ann@db1', since: 1, until: 0 } };
 const EMPTY = { quorum: false, voting: false, votingReason: 'empty store' };
 const TRY_AGAIN =
   'This host or theirs may be overloaded, or a firewall may be in the way. Try again with a longer --timeout.';
@@ -79,6 +80,13 @@ describe('the verdict', () => {
       'critical',
       'Writes are stopped: only 1 of 3 voters is reachable.',
       'Writes resume when node 2 runs again. Start it with `phxsql node start 2`.',
+    ],
+    [
+      'a pause, and no majority after the master was stopped',
+      [STOPPED, STOPPED, up(3, { ...PAUSED, open: false })],
+      'critical',
+      'Writes are stopped: only 1 of 3 voters is reachable.',
+      'Writes resume when node 1 runs again. Start it with `phxsql node start 1`. Without node 1, they resume when node 2 runs again and automatic failover is no longer paused. Start node 2 with `phxsql node start 2`. Then run `phxsql resume`.',
     ],
     [
       'a lost master',
