@@ -25,14 +25,17 @@ export class AbsentMembers {
     return { ...need, executed: need.executed ?? this.#positions.get(need.node) ?? null };
   }
 
-  /** Remembers these members, and forgets all others. */
-  async keep(absent: readonly Need[]): Promise<void> {
+  /**
+   * Remembers these members, and forgets all others. Nobody has seen a member leave that crashed together with the
+   * others. It cannot have executed more than there is, so it is placed at `logEnd`, unless that is not known yet.
+   */
+  async keep(absent: readonly Need[], logEnd: InstanceId | null): Promise<void> {
     if (this.#stored === null) {
       this.#stored = (await this.#store.getMeta(META)) ?? '[]';
       this.#positions = new Map(JSON.parse(this.#stored) as [NodeId, InstanceId][]);
     }
     const known = absent
-      .map((need) => this.placed(need))
+      .map((need) => ({ node: need.node, executed: this.placed(need).executed ?? logEnd }))
       .flatMap(({ node, executed }) => (executed === null ? [] : [[node, executed] as const]));
     this.#positions = new Map(known);
     const json = JSON.stringify(known);

@@ -8,7 +8,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { PurgeStatus } from '../../proto/binlogsvr-types.ts';
 import type { Needs } from '../peers/peer-transport.ts';
-import { kindOf, memberAt, votes } from '../state/membership.ts';
+import { kindOf, memberAt, votersOf, votes } from '../state/membership.ts';
 import type { NamedHold } from '../state/named-holds.ts';
 import { stateFromJson } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -225,6 +225,15 @@ export class Purger {
     return this.#needs(now).filter(({ node }) => !up.has(node));
   }
 
+  /** A node without a majority does not know how far the log has gone on without it. */
+  #logEnd(now: MonoMs): InstanceId | null {
+    const { self, state, peersUp } = this.#p;
+    const voters = votersOf(state().members);
+    const up = new Set([self, ...peersUp()]);
+    if (voters.filter(({ node }) => up.has(node)).length * 2 <= voters.length) return null;
+    return instanceId(Math.max(state().appliedIndex, ...this.#needs(now).map(({ executed }) => executed ?? 0)));
+  }
+
   /**
    * A peer that is connected follows the log in its own store, so it speaks for itself. This node counts with what its
    * MySQL has now, because the durable position is always some seconds old.
@@ -244,7 +253,7 @@ export class Purger {
     this.#capBytes = Math.min(policy.capBytes, logBytesMax(this.#bytes, (await freeBytes?.()) ?? Infinity));
     this.#isTight = this.#capBytes < policy.capBytes && this.#capBytes - this.#bytes < TIGHT_BYTES;
     for (const [key, hold] of this.#holds) if (hold.until <= now) this.#holds.delete(key);
-    await this.#absent.keep(this.#needsOfAbsent(now));
+    await this.#absent.keep(this.#needsOfAbsent(now), this.#logEnd(now));
     const last = savedIndex() - pace.purgeMargin;
     if (last < from) return;
     const agedBefore = clock.wall() - policy.keepMs;

@@ -266,6 +266,25 @@ describe('purge', () => {
     expect(leftBehind()).toEqual([[], []]);
   });
 
+  test('names a member that never returns after all have crashed, once the log is purged beyond it', async () => {
+    const world = await start({ ...SMALL, capBytes: 400_000 });
+    const leftBehind = () => [1, 2].map((node) => world.at(node).retention.purger.status().leftBehind);
+    await append(world, 500);
+    await execute(world);
+    const last = world.at(3).state.appliedIndex;
+    for (const node of world.nodes) world.kill(node);
+    for (const node of [1, 2]) await world.boot(node);
+    await execute(world);
+    await world.done(world.at(1).lead(5000));
+    await append(world, 500);
+    await execute(world);
+    expect(begins(world, 1)).toBeLessThanOrEqual(last + 1);
+    expect(leftBehind()).toEqual([[], []]);
+    await append(world, 2000);
+    await execute(world);
+    expect(leftBehind()).toEqual([[3], [3]]);
+  });
+
   test('that keeps failing is named, until it succeeds', async () => {
     const world = await start();
     const failing = () => tasksOf(world.clocks.get(nodeId(1))!).failing;
