@@ -101,7 +101,8 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
     };
   }
   if (out.length === 0) {
-    const text = `The ${status.standby ? 'standby serves reads' : 'cluster accepts writes'}, but has ${countOf(problems.length, 'warning')}.`;
+    const counts = [...Map.groupBy(problems, ({ level }) => level)].map(([level, all]) => countOf(all.length, level));
+    const text = `The ${status.standby ? 'standby serves reads' : 'cluster accepts writes'}, but has ${counts.join(' and ')}.`;
     return { severity: 'warning', text, next: problems.length === 1 && worst.next !== '' ? worst.next : doctor };
   }
   const work = `${status.standby ? 'Reads' : 'Writes'} work`;

@@ -54,6 +54,13 @@ describe('the verdict', () => {
       'Run `phxsql doctor` for details.',
     ],
     [
+      'an error and a warning',
+      [master({}, { warnings: ['d.t has no key'] }), up(2, {}, { pinned: 'sync_binlog was changed' }), up(3)],
+      'warning',
+      'The cluster accepts writes, but has 1 error and 1 warning.',
+      'Run `phxsql doctor` for details.',
+    ],
+    [
       'no majority',
       [master({ quorum: false }, { reason: NOT_RENEWED }), STOPPED, STOPPED],
       'critical',
