@@ -141,15 +141,17 @@ function repairStatusOf(state: CheckState, { view }: NodeStatus, all: readonly N
 
 /** Says when the last pass ended and what it found. */
 export function checkText(check: CheckStatus): string {
-  const { unproved } = check;
-  if (!unproved) return passText(check);
-  const { nodes, tables, count } = unproved;
+  const { unproved, differing } = check;
+  // A node that differs stays unproved until it is repaired, but it has been compared.
+  const nodes = unproved?.nodes.filter((node) => !differing.includes(node)) ?? [];
+  if (!unproved || nodes.length === 0) return passText(check);
+  const { tables, count } = unproved;
   const what = count === 0 ? 'the last DDL' : unprovedText(tables, count);
   const have = nodes.length === 1 ? 'has' : 'have';
   return `${passText(check)} ${sentence(`${nodeList(nodes)} ${have} yet to be compared with the master in ${what}`)}`;
 }
 
-function passText({ off, pass, lastPass, survivesFailover }: CheckStatus): string {
+function passText({ off, pass, lastPass, survivesFailover, differences: known }: CheckStatus): string {
   const running = pass === null ? '' : ` A pass has compared ${pass.tables} of ${countOf(pass.total, 'table')} so far.`;
   const now = off === null ? running : ` The check does not run, because ${off}.`;
   const kept =
@@ -167,8 +169,12 @@ function passText({ off, pass, lastPass, survivesFailover }: CheckStatus): strin
     differences === 0
       ? `no difference${isWhole ? '' : ' in what it could compare'}`
       : countOf(differences, 'difference');
+  const left = known.filter(isAlarm).length;
   const ended = timeText(Date.parse(endedAt));
-  return `The last background comparison of the nodes ended at ${ended} and found ${found} (${facts.join('; ')}).${now}${kept}`;
+  if (differences > 0 && left === 0)
+    return `The last background comparison of the nodes ended at ${ended} (${facts.join('; ')}). The nodes no longer differ in what it found.${now}${kept}`;
+  const fewer = left < differences ? ` Only ${left} ${left === 1 ? 'is' : 'are'} left.` : '';
+  return `The last background comparison of the nodes ended at ${ended} and found ${found} (${facts.join('; ')}).${fewer}${now}${kept}`;
 }
 
 type Advice = Readonly<{ what: string; next: string }>;
