@@ -5,7 +5,7 @@ import { type ErrorCode, PhxError, reasonOf } from '../../../base/errors.ts';
 import { MYSQLD_STOP_MS_MAX } from '../../../base/messages/shutdown.ts';
 import { writeDurably } from '../../../base/system/durable-file.ts';
 import { readText } from '../../../base/system/text-file.ts';
-import { durationText } from '../../../base/text/wording.ts';
+import { durationText, sentence } from '../../../base/text/wording.ts';
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
@@ -271,11 +271,14 @@ export async function pollAfterRecoveries(
   const poll = (): Promise<Polled> => cluster.poll(ASK_MS_MAX);
   const first = await poll();
   if (awaited(first).length === 0) return first;
-  say(`Waiting up to ${durationText(timeout * 1000)} for the recovery of ${list(awaited(first))}.`);
+  const whyIn = (polled: Polled): string =>
+    awaited(polled)
+      .map((id) => notBack(polled, id))
+      .join(', and ');
+  say(sentence(`waiting up to ${durationText(timeout * 1000)}, because ${whyIn(first)}`));
   const last = await cluster.until(poll, (polled) => awaited(polled).length === 0, timeout * 1000);
-  const why = awaited(last).map((id) => notBack(last, id));
-  if (why.length === 0) return last;
-  throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, because ${why.join(', and ')}`, {
+  if (awaited(last).length === 0) return last;
+  throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, because ${whyIn(last)}`, {
     hint: `Try again later. \`phxsql node ${what} ${node} --force\` goes on, but a failover may then have to wait for that recovery.`,
   });
 }

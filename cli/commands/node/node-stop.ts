@@ -55,6 +55,8 @@ export async function stopNode(
       },
     );
   }
+  if (flags.timeout * 1000 < STOP_MS_MIN)
+    warnIfGiven(['--timeout'], `below ${STOP_MS_MIN / 1000} s on the stop itself, which may take that long`);
   await using turn = await cluster.takeTurn(`stop of node ${node}`);
   const looked = await pollAfterRecoveries(cluster, node, 'stop', flags);
   const refusal = restartRefusal(node, looked.replies);
@@ -65,8 +67,6 @@ export async function stopNode(
   }
   const since = cluster.clock.wall();
   if (refusal === null) await makeWay(cluster, looked, node, 'stop', flags);
-  if (flags.timeout * 1000 < STOP_MS_MIN)
-    warnIfGiven(['--timeout'], `below ${STOP_MS_MIN / 1000} s, which a clean stop may take`);
   await turn.stopping(async () => {
     if (flags.config === undefined) await mark(flags, node, true);
     else askNodeToStop(dir);
