@@ -26,7 +26,7 @@ export type OperationKeeperPort = Readonly<{
 export class OperationKeeper {
   readonly #port: OperationKeeperPort;
   /** When this process first saw this renewal in this epoch, by its monotonic clock. */
-  #seen = { version: 0, epoch: 0, at: 0 };
+  #seen = { version: 0, epoch: 0, at: 0, isOfThisEpoch: false };
   #cancel = (): void => {};
 
   constructor(port: OperationKeeperPort) {
@@ -34,8 +34,16 @@ export class OperationKeeper {
     this.poke();
   }
 
-  /** The operation to show. A node without a majority cannot store the end of one, so it goes by its own clock. */
+  /**
+   * The operation to show. A command that has ended while there was no master could not give its turn back. The next
+   * master honours that turn, but only a renewal shows that the command still runs.
+   */
   get current(): Operation | null {
+    return this.#seen.isOfThisEpoch ? this.#holder : null;
+  }
+
+  /** A node without a majority cannot store the end of a turn, so it goes by its own clock. */
+  get #holder(): Operation | null {
     const { what, by, since } = this.#port.replicatedLog.state.operation;
     return what === '' || this.#isOver ? null : { what, by, since };
   }
@@ -49,7 +57,7 @@ export class OperationKeeper {
     if (!this.#grants) return { result: 'later', holder: null };
     const isOwn = operation.id === id;
     const isFree = step === 'take' && operation.what === '' && !switchesOver();
-    if (!isOwn && !isFree && ruleHolds('one-operation-at-a-time')) return { result: 'taken', holder: this.current };
+    if (!isOwn && !isFree && ruleHolds('one-operation-at-a-time')) return { result: 'taken', holder: this.#holder };
     const since = isOwn ? operation.since : Math.floor(clock.wall());
     const next = step === 'end' ? NO_OPERATION : { id: plain(id), what: plain(what), by: plain(by), since };
     return { result: (await this.#store(next, timeoutMs)) ? 'done' : 'later', holder: null };
@@ -60,7 +68,7 @@ export class OperationKeeper {
     const { replicatedLog, clock } = this.#port;
     const { operation, epoch } = replicatedLog.state;
     if (operation.version === this.#seen.version && epoch === this.#seen.epoch) return;
-    this.#seen = { version: operation.version, epoch, at: clock.now() };
+    this.#seen = { version: operation.version, epoch, at: clock.now(), isOfThisEpoch: epoch === this.#seen.epoch };
     this.#cancel();
     if (operation.what !== '') this.#expireIn(OPERATION_MS);
   }

@@ -18,11 +18,14 @@ export const operationStatusOf = ({ what, by, since }: Operation): OperationStat
   since: new Date(since).toISOString(),
 });
 
-/** Believes the node that has applied the most, because another may have missed the beginning or the end. */
+/**
+ * Believes the node that has applied the most, because another may have missed the beginning or the end. Without a
+ * master, no command can store that it goes on or has ended, so none is shown.
+ */
 export function operationIn(replies: ReadonlyMap<number, Reply>): Readonly<{ operation?: OperationStatus }> {
-  const [newest] = [...replies.values()]
-    .flatMap((reply) => ('status' in reply ? [reply.status] : []))
-    .sort((a, b) => b.view.appliedIndex - a.view.appliedIndex);
+  const all = [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : []));
+  if (!all.some(({ view }) => view.quorum && view.leaseRemainingMs > 0)) return {};
+  const [newest] = all.sort((a, b) => b.view.appliedIndex - a.view.appliedIndex);
   return newest?.operation ? { operation: operationStatusOf(newest.operation) } : {};
 }
 

@@ -68,7 +68,7 @@ export type ClusterStatus = Readonly<{
   histories?: readonly HistoryStatus[];
   /** Absent unless an operator has paused automatic failover. */
   pause?: PauseStatus;
-  /** The planned operation that has the turn. Absent if there is none. */
+  /** The planned operation that has the turn. Absent if there is none, or if there is no master. */
   operation?: OperationStatus;
   /** What the master's mysqld is doing, as of a few seconds ago. Empty if it does not say. */
   activity?: readonly ActivityNote[];

@@ -170,6 +170,24 @@ describe('the turn of a planned operation', () => {
     await expect(cluster.done(first.confirm())).rejects.toThrow('The repair has stopped, because it has lost its turn');
   });
 
+  it.each([
+    ['has ended', undefined],
+    ['goes on', 'stop of node 1'],
+  ])('is shown after a time without a master only if its command runs, and this one %s', async (what, shown) => {
+    const cluster = await Cluster.start();
+    const { world } = cluster;
+    const turn = await cluster.holder('stop of node 1');
+    for (const node of [1, 2]) world.kill(node);
+    await cluster.run(1000);
+    if (what === 'has ended') await cluster.done(turn[Symbol.asyncDispose]());
+    expect(cluster.shown).toBeUndefined();
+    await world.boot(2);
+    await world.until('a new master', () => world.at(3).state.master !== 1);
+    await cluster.run(OPERATION_MS / 2);
+    expect(world.at(3).state.operation.what).toBe('stop of node 1');
+    expect(cluster.shown).toBe(shown);
+  });
+
   it('is left to expire if its command ends while a node stops', async () => {
     const cluster = await Cluster.start();
     const first = await cluster.holder('stop of node 2');
