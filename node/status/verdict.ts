@@ -223,7 +223,7 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (plan === undefined) return `${NO_CANDIDATE_ADVICE} ${waits ?? ''}`.trim();
   const { node, suspect, wasMaster } = plan.leader;
   if (status.pause !== undefined)
-    return `Node ${node} takes writes again when it is ready. Automatic failover is paused, so no other node takes over unless you run \`phxsql resume${where}\`.`;
+    return `Node ${node} takes writes again when it is ready. Automatic failover is paused, so wait for that node, or run \`phxsql resume${where}\`.`;
   if (suspect !== '' && !wasMaster)
     return (
       waits ??
