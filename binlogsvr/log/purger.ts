@@ -231,7 +231,10 @@ export class Purger {
     const voters = votersOf(state().members);
     const up = new Set([self, ...peersUp()]);
     if (voters.filter(({ node }) => up.has(node)).length * 2 <= voters.length) return null;
-    return instanceId(Math.max(state().appliedIndex, ...this.#needs(now).map(({ executed }) => executed ?? 0)));
+    const needs = this.#needs(now);
+    // This node may itself have been away, and the position that it stores is not corrected later.
+    if (needs.some(({ node }) => node !== self && up.has(node) && !this.#heard.has(node))) return null;
+    return instanceId(Math.max(state().appliedIndex, ...needs.map(({ executed }) => executed ?? 0)));
   }
 
   /**
