@@ -39,6 +39,7 @@ import { HeadStart } from './election/head-start.ts';
 import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
+import { rankSuccessors, type SuccessorFacts } from './election/successor.ts';
 import { Switchover, type SwitchoverTerms } from './election/switchover.ts';
 import { EngineWatch } from './engine-watch.ts';
 import { GivingUp } from './history/giving-up.ts';
@@ -56,6 +57,7 @@ import { memberAt, memberStatus } from './state/membership.ts';
 import { pauseAt } from './state/pause.ts';
 import type { ReplicatedState } from './state/state-types.ts';
 import { type StoreName, sameStore } from './state/store-name.ts';
+import type { Member } from './state/values.ts';
 
 /** A replica that lags more than this serves its readers best by catching up, which is fastest with batches. */
 const READERS_LAG_MS_MAX = 700;
@@ -178,10 +180,7 @@ export class NodeServices {
       agent,
       chosenUpTo: () => replicatedLog.chosenIndex,
       lastLarge: () => this.#candidates.lastLarge,
-      peer: (node, storeId) => {
-        const peer = replicatedLog.peers().find((each) => sameStore(each, { node, storeId }));
-        return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
-      },
+      peer: (node, storeId) => this.#peerFacts({ node, storeId }),
       suspects,
       proof: {
         desk: this.proofDesk,
@@ -226,7 +225,7 @@ export class NodeServices {
       log,
       state,
       peers: () => replicatedLog.membership.connected.map(({ node }) => node),
-      isTrusted: (node) => suspicionOf(suspects(), node) === '',
+      successors: () => this.#successors(),
       switchover: (to, timeoutMs) => this.switchover(to, timeoutMs, URGENT),
     });
     replicatedLog.events.onProgress((from, message) => {
@@ -458,7 +457,26 @@ export class NodeServices {
       preparedXa: this.#preparedXa.status(),
       preparedXaMore: this.#preparedXa.more,
       flow: this.#isMaster ? this.#flowStatus() : null,
+      successors: this.#isMaster ? this.#successors() : [],
     };
+  }
+
+  #peerFacts(member: StoreName): SuccessorFacts {
+    const peer = this.replicatedLog.peers().find((each) => sameStore(each, member));
+    return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
+  }
+
+  /** The order in which a switchover would choose now. No node is asked, because a standby's would restart its mysqld. */
+  #successors(): readonly number[] {
+    const { state, chosenIndex, membership } = this.replicatedLog;
+    const { suspects, unproved } = membership.trust;
+    const factsOf = ({ node, storeId }: Member): SuccessorFacts => ({
+      ...this.#peerFacts({ node, storeId }),
+      word: this.#candidates.wordOf(node),
+      isFull: this.#fullDisks.isFuller(node),
+      isUnproved: unproved.includes(node),
+    });
+    return rankSuccessors(state, this.#node, chosenIndex, factsOf, suspects).nodes;
   }
 
   #flowStatus(): FlowStatus {

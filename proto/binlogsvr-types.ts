@@ -309,6 +309,7 @@ export type NodeStatus = Message<
     operation?: Operation | null;
     directory?: Message<Wire.Directory> | null;
     flow?: FlowStatus | null;
+    successors?: readonly number[];
     settings?: ClusterSettings | null;
     certificates?: readonly CertificateStatus[];
     preparedXa?: readonly PreparedXaStatus[];

@@ -953,6 +953,10 @@ export interface NodeStatus {
    * The planned operation that has the turn, if there is one.
    */
   'operation': (Operation | null);
+  /**
+   * The nodes that could take over from this master, in the order in which a switchover would choose them.
+   */
+  'successors': (number)[];
 }
 
 export interface NotACopyReply {

@@ -1,6 +1,7 @@
 // Reads from a view which members can become master.
 
+import { mayBeElected } from '../base/electable.ts';
 import type { MemberStatus, View } from './binlogsvr-types.ts';
 
 export const electableIn = ({ members = [] }: Pick<View, 'members'>): readonly MemberStatus[] =>
-  members.filter(({ kind, election, maintenance }) => kind === 'voter' && election !== 'never' && !maintenance);
+  members.filter(mayBeElected);

@@ -1,4 +1,6 @@
 /** Decides whose data is right when nodes differ, and whether the cluster may act on that by itself (docs/SAFETY.md, I13). */
+
+import { mayBeElected, type Seat } from '../electable.ts';
 import { ruleHolds } from '../rules.ts';
 import { nodeList } from '../text/wording.ts';
 import {
@@ -51,13 +53,10 @@ export type VerdictFacts = Readonly<{
   /** Some node may hold writes that are not in the log. */
   hasUnlogged: boolean;
   /** If this is absent, any node may be elected. */
-  members?: readonly Seat[] | undefined;
+  members?: readonly Member[] | undefined;
 }>;
 
-type Seat = Readonly<{ node: number; kind?: string; election?: string; maintenance?: boolean }>;
-
-const mayBeElected = ({ kind = 'voter', election, maintenance }: Seat): boolean =>
-  kind === 'voter' && election !== 'never' && !maintenance;
+type Member = Seat & Readonly<{ node: number }>;
 
 export function repairVerdict(check: CheckState, facts: VerdictFacts): RepairVerdict {
   const { epoch, master, hasUnlogged, members } = facts;
@@ -93,7 +92,7 @@ export function repairVerdict(check: CheckState, facts: VerdictFacts): RepairVer
 }
 
 /** Its only writers that have not been compared are still members, and the others are on one side. */
-function awaitsWriter({ writers = [], groups }: Finding, members: readonly Seat[] = []): boolean {
+function awaitsWriter({ writers = [], groups }: Finding, members: readonly Member[] = []): boolean {
   const { placed = [], missing = [] } = Object.groupBy(writers, (node) =>
     groupOf(groups, node) ? 'placed' : 'missing',
   );

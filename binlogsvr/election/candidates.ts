@@ -10,6 +10,7 @@ import { isElectable, votersOf } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { AppendTimes } from './append-times.ts';
 import { ExcusedLag } from './excused-lag.ts';
+import type { SuccessorFacts } from './successor.ts';
 
 /** Older progress reports are ignored. One comes with every report of an agent that has news. */
 export const PROGRESS_MS_MAX = 2_000;
@@ -131,6 +132,14 @@ export class Candidates {
       progress.heldUp === true || progress.refusal !== '',
       at,
     );
+  }
+
+  /** What a node has last reported by itself, in the form of an answer about taking over. */
+  wordOf(node: NodeId): NonNullable<SuccessorFacts['word']> | null {
+    const heard = this.#heard.get(node);
+    if (heard === undefined || this.#p.clock.now() - heard.at > PROGRESS_MS_MAX) return null;
+    const { executed, refusal } = heard.progress;
+    return { executed, refusal, lagMs: this.#times.lagMs(executed, heard.at) };
   }
 
   /** True if the other voters form a majority that has the log. Nobody knows how long one would need to fetch it. */

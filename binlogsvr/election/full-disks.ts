@@ -4,7 +4,7 @@ import { blockingNodes, hasRoom, type NodeRoom, othersHaveRoom, type Room } from
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AgentReport, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
-import { isElectable, votersOf } from '../state/membership.ts';
+import { votersOf } from '../state/membership.ts';
 import { pauseAt } from '../state/pause.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 
@@ -18,7 +18,8 @@ export type FullDisksPort = Readonly<{
   state: () => ReplicatedState;
   /** The other nodes that are connected. */
   peers: () => readonly number[];
-  isTrusted: (node: number) => boolean;
+  /** The best one comes first. */
+  successors: () => readonly number[];
   switchover: (to: number, timeoutMs: number) => Promise<Pick<SwitchoverOutcome, 'accepted' | 'reason'>>;
   clock: Clock;
   log: Logger;
@@ -75,12 +76,10 @@ export class FullDisks {
   }
 
   async #leave(voters: readonly NodeRoom[]): Promise<void> {
-    const { state, isTrusted, switchover, log } = this.#port;
+    const { successors, switchover, log } = this.#port;
     const roomy = voters.filter(hasRoom).map(({ node }) => node);
-    const able = state().members.filter(
-      (each) => isElectable(each) && isTrusted(each.node) && roomy.includes(each.node),
-    );
-    const to = able[this.#attempts % able.length]?.node;
+    const able = successors().filter((node) => roomy.includes(node));
+    const to = able[this.#attempts % able.length];
     if (to === undefined) return;
     this.#attempts += 1;
     this.#isLeaving = true;

@@ -16,7 +16,7 @@ export type SuccessorFacts = Readonly<{
   /** The index up to which that store has the log durably, by its own report. */
   chosenUpTo: number;
   /** Its answer about taking over; null if it gave none, and absent if it was not asked. */
-  word?: SuccessorSays | null;
+  word?: Pick<SuccessorSays, 'executed' | 'lagMs' | 'refusal'> | null;
   /** It would refuse writes, because its disk is nearly full. So it is chosen last. */
   isFull?: boolean;
   /** It has yet to be compared with the master, so a proved node goes first. */
@@ -35,17 +35,16 @@ export function trustObjection(suspects: readonly Suspect[], node: number): stri
 }
 
 /**
- * Chooses the successor: a trusted, electable and connected member that has the log and, if asked, agrees. Proved
- * members come first, then preferred ones, then the one that is furthest, then the lowest number. The apply rule ensures that its MySQL has
- * executed everything (I4).
+ * Ranks the trusted, electable and connected members that have the log and, if asked, agree. Those with disk space come
+ * first, then proved ones, preferred ones, the furthest and the lowest number. `faults` says why the others are left out.
  */
-export function chooseSuccessor(
+export function rankSuccessors(
   state: ReplicatedState,
   from: NodeId,
   chosenUpTo: number,
   factsOf: (member: Member) => SuccessorFacts,
   suspects: readonly Suspect[],
-): Readonly<{ node: NodeId } | { node: null; reason: string }> {
+): Readonly<{ nodes: readonly NodeId[]; faults: readonly string[] }> {
   const faults: string[] = [];
   const able: { member: Member; has: number }[] = [];
   for (const member of state.members) {
@@ -68,7 +67,14 @@ export function chooseSuccessor(
     return (isFull ? 4 : 0) + (isUnproved ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
   };
   able.sort((a, b) => rank(a.member) - rank(b.member) || b.has - a.has || a.member.node - b.member.node);
-  const best = able[0];
-  if (best !== undefined) return { node: best.member.node };
+  return { nodes: able.map(({ member }) => member.node), faults };
+}
+
+/** The apply rule ensures that the MySQL of the chosen node has executed everything (I4). */
+export function chooseSuccessor(
+  ...facts: Parameters<typeof rankSuccessors>
+): Readonly<{ node: NodeId } | { node: null; reason: string }> {
+  const { nodes, faults } = rankSuccessors(...facts);
+  if (nodes[0] !== undefined) return { node: nodes[0] };
   return { node: null, reason: faults.length === 0 ? 'there is no other member' : faults.join('; ') };
 }

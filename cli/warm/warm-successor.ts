@@ -1,8 +1,9 @@
 // The first part of `phxsql switchover --warm`.
 
+import { nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
-import { membersIn, type NodeState } from '../../node/status/status.ts';
+import { electableIn } from '../../proto/view-members.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { say } from '../output.ts';
 import { openPoolSession } from './pool-session.ts';
@@ -21,16 +22,18 @@ export async function warmSuccessor(cluster: ClusterClient, to: number): Promise
   const { status, replies } = await cluster.poll(ASK_MS_MAX);
   // The switchover itself says what is wrong with these.
   if (status.master === null || status.master === to) return to;
-  const electionOf = ({ id }: NodeState): string | undefined =>
-    membersIn(replies).find(({ node }) => node === id)?.election;
-  const rank = (node: NodeState): number => Number(electionOf(node) !== 'prefer');
-  const [chosen] = status.nodes
-    .filter((node) => node.state === 'slave' && node.serving && node.kind === 'voter' && electionOf(node) !== 'never')
-    .filter(({ notes }) => !notes.some(({ about }) => about === 'maintenance'))
-    .filter(({ id, suspect }) => (to === 0 ? suspect === undefined : id === to))
-    .sort((a, b) => rank(a) - rank(b) || (b.executedIndex ?? 0) - (a.executedIndex ?? 0));
+  const own = replies.get(nodeId(status.master));
+  const { successors = [], view } = own !== undefined && 'status' in own ? own.status : {};
+  // The master's ranking leaves out a replica that lags, but that one has the time of the warming to catch up.
+  const able = electableIn(view ?? {}).flatMap(({ node }) =>
+    status.nodes.filter(({ id, state, serving }) => id === node && state === 'slave' && serving),
+  );
+  const chosen =
+    to === 0
+      ? (successors[0] ?? able.find(({ suspect }) => suspect === undefined)?.id)
+      : able.find(({ id }) => id === to)?.id;
   const { nodes } = await cluster.ask(ASK_MS_MAX);
-  const [master, successor] = [status.master, chosen?.id].map((wanted) => nodes.find(({ id }) => id === wanted));
+  const [master, successor] = [status.master, chosen].map((wanted) => nodes.find(({ id }) => id === wanted));
   if (master === undefined || successor === undefined) {
     const who = to === 0 ? 'No node is' : `Node ${to} is not`;
     throw new PhxError('MEMBER_REFUSED', `${who} a healthy replica that may become master.`, {

@@ -1,6 +1,7 @@
 // Lets a master switch over before its node stops. The supervisor asks, and binlogsvr does it.
 
 import { delay } from '../../base/async.ts';
+import { mayBeElected } from '../../base/electable.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { PeerHello } from '../../binlogsvr/peers/peer-transport.ts';
@@ -46,13 +47,13 @@ export function hasSuccessor({ view, routing, connected, mysqlVersion }: WayFact
   const voters = (view.members ?? []).filter(({ kind }) => kind !== 'learner');
   const others = voters.filter(({ node }) => node !== view.node && helloOf(node) !== undefined);
   if (view.pause || others.length * 2 <= voters.length) return false;
-  return others.some(
-    ({ node, election, maintenance }) =>
-      election !== 'never' &&
-      !maintenance &&
-      routing.replicas.some((replica) => replica.node === node) &&
-      compareSeries(seriesOf(helloOf(node)?.runs?.mysql || mysqlVersion), seriesOf(mysqlVersion)) <= 0,
-  );
+  return others
+    .filter(mayBeElected)
+    .some(
+      ({ node }) =>
+        routing.replicas.some((replica) => replica.node === node) &&
+        compareSeries(seriesOf(helloOf(node)?.runs?.mysql || mysqlVersion), seriesOf(mysqlVersion)) <= 0,
+    );
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { CDC_ROLE } from '../../../base/accounts.ts';
 import { runTask } from '../../../base/background.ts';
+import { mayBeElected } from '../../../base/electable.ts';
 import { hasOtherCandidate } from '../../../base/other-candidate.ts';
 import { ruleHolds } from '../../../base/rules.ts';
 import { cancelBlockedMaintenance } from '../../../mysqld/applier/blocked-by-xa.ts';
@@ -124,9 +125,7 @@ export class SnapshotReaders {
     blockers: readonly Blocker[],
   ): Promise<readonly Blocker[]> {
     if (blockers.length === 0 || options.healthyReplicas === undefined) return blockers;
-    const electable = (views.view?.members ?? [])
-      .filter(({ kind, election, maintenance }) => kind === 'voter' && election !== 'never' && !maintenance)
-      .map(({ node }) => node);
+    const electable = (views.view?.members ?? []).filter(mayBeElected).map(({ node }) => node);
     if (hasOtherCandidate(options.self.id, options.healthyReplicas(), electable)) this.#otherCandidateAt = clock.now();
     else if (views.view?.open !== true || clock.now() - this.#otherCandidateAt > GRACE_MS) {
       if (ruleHolds('snapshot-yields-to-the-last-candidate')) return blockers;

@@ -1,6 +1,7 @@
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { differingFrom } from '../../../base/check/check-state.ts';
+import { mayBeElected } from '../../../base/electable.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { keptDataAdvice } from '../../../node/status/kept-data.ts';
@@ -39,12 +40,7 @@ export function nextStep(
   members: readonly MemberStatus[],
 ): Step {
   if (!wrong.includes(master)) return { do: 'clone', node: wrong[0] as number };
-  const electable = members
-    .filter(
-      ({ node, kind, election, maintenance }) =>
-        node !== master && kind === 'voter' && election !== 'never' && !maintenance,
-    )
-    .map(({ node }) => node);
+  const electable = members.filter((each) => each.node !== master && mayBeElected(each)).map(({ node }) => node);
   const right = electable.includes(from) ? from : electable.find((node) => !wrong.includes(node));
   if (right !== undefined) return { do: 'switch over', node: right };
   if (electable[0] !== undefined) return { do: 'clone', node: electable[0] };

@@ -18,7 +18,7 @@ beforeEach(() => {
     self: 1,
     state: () => state,
     peers: () => connected,
-    isTrusted: () => true,
+    successors: () => connected,
     switchover: async () => ({ accepted: false, reason: 'not now' }),
     clock: new HandClock(),
     log: silentLogger,
@@ -46,4 +46,24 @@ test('one full replica stops writes only while the other one is away', () => {
 test('replicas that were only short of space stop no writes when they are away', () => {
   for (const node of [2, 3]) disks.heard(node, 'tight');
   expect(blockingWith()).toEqual([]);
+});
+
+test('a master with a full disk tries its successors in their order, and leaves out a full one', async () => {
+  const [clock, asked] = [new HandClock(), [] as number[]];
+  const members = [1, 2, 3, 4, 5].map((node) => ({ node: nodeId(node), storeId: `store-${node}` }));
+  const master = new FullDisks({
+    self: 1,
+    state: () => ({ ...initialState(), members }),
+    peers: () => [2, 3, 4, 5],
+    successors: () => [5, 3, 2],
+    switchover: async (to) => ({ accepted: asked.push(to) < 0, reason: 'not now' }),
+    clock,
+    log: silentLogger,
+  });
+  master.heard(2, 'full');
+  for (let report = 0; report < 6; report += 1) {
+    master.reported(replicaReport({ role: 'master', room: 'full', refusesWrites: true }));
+    await clock.pass(60_000);
+  }
+  expect(asked).toEqual([5, 3, 5]);
 });
