@@ -12,7 +12,6 @@ export const RULES = {
   'highest-ballot-is-taken': 'for each instance, a new leader proposes the value that it found with the highest ballot',
   'part-covers-only-itself': 'a part of a promise permits no proposal beyond its last entry',
   'part-leaves-no-gap': 'a part of a promise counts only if the proposer knows everything before it to be chosen',
-  'part-is-no-promise-to-older-builds': 'a part of a promise has its own kind of message, which older builds ignore',
   'ack-after-fsync': 'an acceptor sends a promise or a vote only after its record is on disk',
   'found-is-on-disk':
     'a store syncs what it finds on opening before it reports it: the last process may have died before its fsync',

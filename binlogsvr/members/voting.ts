@@ -4,6 +4,7 @@ import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { PeerHello } from '../peers/peer-transport.ts';
+import { peerAgeObjection } from '../state/log-version.ts';
 import { memberAt, sameStores, wasRemoved } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { hasStore, type StoreName } from '../state/store-name.ts';
@@ -184,9 +185,8 @@ export class Voting {
     if (wasRemoved(state, node, storeId)) {
       return `node ${node} was removed from the cluster: to join again it must start with an empty data directory, so move the old one aside`;
     }
-    if (logVersion < state.logVersion) {
-      return `node ${node} runs a build that is too old for what the log holds now: install a newer build on that node`;
-    }
+    const age = peerAgeObjection(node, logVersion, state.logVersion);
+    if (age !== null) return age;
     if (joins !== undefined) return baseline === null ? 'the cluster has not been bootstrapped yet' : null;
     return isStranger && !this.#mayLearnFrom(hello, state)
       ? `node ${node} is not known to node ${this.#self.node}: it is neither in its configuration nor a member in its log`

@@ -5,7 +5,6 @@ import { type Ballot, type InstanceId, instanceId, NO_BALLOT, nodeId } from '../
 import { PhxError } from '../../base/errors.ts';
 import type { Extent, Lineage } from '../../base/history/lineage.ts';
 import { unreachable } from '../../base/invariant.ts';
-import { ruleHolds } from '../../base/rules.ts';
 import type { Outgoing } from '../../proto/messages.ts';
 import type * as Wire from '../../proto/paxos.generated.ts';
 import { CHOSEN_BALLOT, type Entry, type Holding } from '../paxos/types.ts';
@@ -50,11 +49,8 @@ export function toWire(message: PeerMessage): WireMessage {
       return { prepare: { ballot: message.ballot, from: message.from, takesParts: message.takesParts === true } };
     case 'promise':
       return { promise: promiseOut(message) };
-    case 'promisePart': {
-      const promise = promiseOut(message);
-      if (!ruleHolds('part-is-no-promise-to-older-builds')) return { promise };
-      return { promisePart: { promise, from: message.from, more: message.more } };
-    }
+    case 'promisePart':
+      return { promisePart: { promise: promiseOut(message), from: message.from, more: message.more } };
     case 'nack':
       return { nack: { ballot: message.ballot, promised: message.promised, reason: message.reason } };
     case 'accept':

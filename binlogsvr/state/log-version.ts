@@ -45,6 +45,19 @@ export const LOG_VERSION_OF = {
 /** The newest log version that this build knows. */
 export const LOG_VERSION = Math.max(...Object.values(LOG_VERSION_OF));
 
+/** The log version that the previous release knows. A peer that knows less is refused. */
+export const PEER_LOG_VERSION_MIN = 4;
+
+/** Every refusal of a peer for its age begins with these words, by which the status finds it. */
+export const tooOld = (node: number): string => `node ${node} runs a build that is too old`;
+
+/** Returns why a peer that knows log versions up to `known` may not connect to a log of version `reached`, or null. */
+export function peerAgeObjection(node: NodeId, known: number, reached: number): string | null {
+  if (known < reached) return `${tooOld(node)} for what the log holds now: install a newer build on that node`;
+  if (known >= PEER_LOG_VERSION_MIN) return null;
+  return `${tooOld(node)} for an upgrade node by node: upgrade all nodes to 0.5.0 first, or stop all nodes and start them with the new release`;
+}
+
 /** From this version on, the log decides whether a hand-over between two sites still holds (docs/SAFETY.md, I12). */
 export const guardsHandOvers = ({ logVersion = 0 }: Readonly<{ logVersion?: number | undefined }>): boolean =>
   logVersion >= LOG_VERSION_OF.beginVersion5;

@@ -1,5 +1,13 @@
-/** What the nodes have found when they opened their objects after an upgrade of MySQL. */
+/** What stands in the way of an upgrade: nodes that are too old, and objects that a new MySQL cannot open. */
+import { tooOld } from '../../binlogsvr/state/log-version.ts';
 import type { Reply } from './reply.ts';
+
+/** Returns one sentence for each node that its peers refuse because of its release. */
+export function tooOldWarnings(replies: ReadonlyMap<number, Reply>): readonly string[] {
+  const links = [...replies.values()].flatMap((reply) => ('status' in reply ? reply.status.peers : []));
+  const refused = links.filter(({ node, reason }) => reason.startsWith(tooOld(node)));
+  return [...new Set(refused.map(({ reason }) => `N${reason.slice(1)}.`))];
+}
 
 /** Each entry of `objects` names an object and MySQL's error. A node names at most 20. */
 export type UnreadableObjects = Readonly<{ node: number; mysqlVersion: string; objects: readonly string[] }>;

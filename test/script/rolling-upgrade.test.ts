@@ -144,3 +144,11 @@ test('batches and the history begin by themselves once the last member has been 
     new Set([expect.stringMatching(/^\w{8}$/)]),
   );
 });
+
+test('a node from before 0.5.0 is refused with advice, even by a log that it could read', async () => {
+  const world = await World.start();
+  const admit = (logVersion: number) => world.at(1).admit({ ...world.at(3).hello(), logVersion });
+  for (const logVersion of [0, 2, 3])
+    expect(admit(logVersion)).toMatch(/^node 3 .* too old .* upgrade all nodes to 0\.5\.0 first, or stop all nodes/);
+  expect(admit(4)).toBeNull();
+});

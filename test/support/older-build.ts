@@ -20,6 +20,16 @@ export const SECOND_RELEASE = '2f0aea64';
 /** The preview, whose stores have format 1 or 2. */
 export const FIRST_RELEASE = '1edcc8c';
 
+/** Every release, the oldest first. */
+export const RELEASES = [
+  { name: 'the preview', commit: FIRST_RELEASE },
+  { name: '0.1.0', commit: SECOND_RELEASE },
+  { name: '0.2.0', commit: THIRD_RELEASE },
+  { name: '0.3.0', commit: FOURTH_RELEASE },
+  { name: '0.4.0', commit: FIFTH_RELEASE },
+  { name: '0.5.0', commit: RELEASE },
+] as const;
+
 /** Returns false in a shallow clone that lacks the commit, and outside a git clone. */
 export function inHistory(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0;

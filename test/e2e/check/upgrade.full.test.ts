@@ -4,10 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { compareNodes } from '../../support/compare-nodes.ts';
-import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
-import { FIRST_RELEASE, inHistory, SECOND_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 import { HARMLESS_OBJECTS } from '../../support/workloads/harmless-objects.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
@@ -27,22 +25,22 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
     await cluster?.destroy().finally(() => rmSync(home, { recursive: true, force: true }));
   });
 
-  const runNodes = async (bin: string): Promise<void> => {
+  const runNodes = async (): Promise<void> => {
     await cluster.cli(['cluster', 'stop']);
     for (const id of [1, 2, 3]) {
       const config = join(cluster.nodeDir(id), 'node.toml');
       writeFileSync(`${config}.plain`, readFileSync(config));
-      await run(id, bin);
+      await run(id);
     }
     await cluster.converged();
   };
-  /** Starts the node anew. An older build would refuse the settings of the check. */
-  const run = async (id: number, bin: string, edit = (text: string): string => text): Promise<void> => {
+  /** Starts the node anew. */
+  const run = async (id: number, edit = (text: string): string => text): Promise<void> => {
     await nodes.get(id)?.stop();
     const config = join(cluster.nodeDir(id), 'node.toml');
-    const check = bin === BIN ? '\n[check]\npause_ms = 2000\nmax_cpu_percent = 25\n' : '';
+    const check = '\n[check]\npause_ms = 2000\nmax_cpu_percent = 25\n';
     writeFileSync(config, `${edit(readFileSync(`${config}.plain`, 'utf8'))}${check}`);
-    nodes.set(id, new RunningNode(cluster.dir, id, bin));
+    nodes.set(id, new RunningNode(cluster.dir, id, BIN));
   };
   const sql = async (text: string): Promise<unknown> => cluster.sql((await cluster.master()).rw, text);
   const makeMaster = async (id: number): Promise<void> => {
@@ -50,68 +48,14 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
     await cluster.converged();
   };
 
-  for (const commit of [SECOND_RELEASE, FIRST_RELEASE]) {
-    test.runIf(inHistory(commit))(
-      `from ${commit} it compares the upgraded nodes, and leaves the way back open until the last one`,
-      async () => {
-        const older = unpackBuild(commit, join(home, 'older'));
-        cluster = await TestCluster.start({ program: older });
-        await runNodes(older);
-        await sql('CREATE DATABASE s; CREATE TABLE s.t (id INT PRIMARY KEY); INSERT INTO s.t VALUES (1)');
-        await makeMaster(3);
-        for (const id of [1, 2]) {
-          await run(id, BIN);
-          await cluster.converged();
-        }
-        // Under an older master, this build's verify compares the tables, and says what it cannot compare.
-        const mixed = await compareNodes(cluster);
-        expect(mixed).toMatchObject({ nodes: [1, 2, 3], rows: 1, differences: [], leftOut: new Map() });
-        expect([...mixed.skipped.keys()]).toContain('accounts');
-
-        await makeMaster(1);
-        expect(await cluster.nextPass()).toMatchObject({
-          survivesFailover: false,
-          lastPass: { rows: 1, leftOut: [3], skipped: [] },
-        });
-        expect(await compareNodes(cluster)).toMatchObject({ differences: [], leftOut: new Map(), skipped: new Map() });
-        // `cluster.cli` is the older build, whose verify holds the upgraded nodes.
-        expect(await cluster.cli(['verify'])).toContain('no difference');
-
-        const current = TestCluster.at(cluster.dir, cluster.offset);
-        expect(await current.cli(['status'])).toContain(
-          'Until all nodes are upgraded, a new master starts the pass over',
-        );
-        // The preview cannot open a migrated store.
-        for (const bin of commit === SECOND_RELEASE ? [older, BIN] : []) {
-          await run(2, bin);
-          await sql('INSERT INTO s.t SELECT MAX(id) + 1 FROM s.t');
-          await cluster.converged();
-        }
-
-        await run(3, BIN);
-        await cluster.converged();
-        await cluster.untilCheck(
-          'a pass over all, in a log that keeps it',
-          ({ lastPass, survivesFailover }) => lastPass?.leftOut.length === 0 && survivesFailover,
-        );
-        cluster.expectDifferences(/^s\.t$/);
-        await current.cli(['config', 'set', 'check.repair=off']);
-        await writeUnlogged(cluster, 2, 'INSERT INTO s.t VALUES (9)');
-        await cluster.untilCheck('the alarm', ({ differing }) => differing.join() === '2');
-        await current.cli(['repair', '--from', '1'], 300_000);
-        await cluster.untilCheck('the end of the alarm', ({ differing }) => differing.length === 0);
-      },
-    );
-  }
-
   const isMixed = FULL && noOtherMysql() === '' && !testMysqlInstall().version.startsWith('8.');
   test.runIf(isMixed)('of MySQL it raises no alarm, whichever series has created an object', async () => {
     cluster = await TestCluster.start({ mysql: (await otherMysql('8.4.2')).root });
-    await runNodes(BIN);
+    await runNodes();
     const file = join(home, 'mysql.json');
     writeFileSync(file, JSON.stringify(testMysqlInstall()));
     const upgrade = (id: number): Promise<void> =>
-      run(id, BIN, (text) => text.replace(/^mysql_install_file = .*$/m, `mysql_install_file = "${file}"`));
+      run(id, (text) => text.replace(/^mysql_install_file = .*$/m, `mysql_install_file = "${file}"`));
     const expectEqual = async (): Promise<void> => {
       await cluster.converged();
       const versionOf = async (id: number) => (await cluster.adminQuery(id, 'SELECT @@version AS v'))[0]?.['v'];

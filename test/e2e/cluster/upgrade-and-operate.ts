@@ -1,4 +1,4 @@
-// Upgrades a cluster of version 0.4.0 or later that has settings and privileged accounts, and operates it meanwhile.
+// Upgrades a cluster of the newest release that has settings and privileged accounts, and operates it meanwhile.
 
 import { expect, test } from 'vitest';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';

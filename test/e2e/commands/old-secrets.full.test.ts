@@ -13,7 +13,7 @@ import { FULL } from '../../support/tier.ts';
 const SECRET = '5'.repeat(64);
 
 test.runIf(FULL && inHistory(FIRST_RELEASE))(
-  'a cluster whose secret was a comment is upgraded node by node, and warns',
+  'a cluster whose secret was a comment is upgraded, and warns',
   async () => {
     using older = mkdtempDisposableSync(join(tmpdir(), 'phx-e2e-release-'));
     unpackBuild(FIRST_RELEASE, older.path);
@@ -36,21 +36,22 @@ test.runIf(FULL && inHistory(FIRST_RELEASE))(
       const args = [bin, 'node', '--config', join(cluster.nodeDir(id), 'node.toml')];
       nodes.set(id, spawn(process.execPath, args, { stdio: 'ignore' }));
     };
-    const restartAll = async (password: string): Promise<void> => {
-      for (const [id, node] of [...nodes]) {
-        node.kill('SIGTERM');
-        await once(node, 'exit');
-        start(id, BIN);
-        await cluster.converged();
-        const connection = await cluster.connect((await cluster.node(id)).rw, undefined, { user: 'root', password });
-        await connection.query(`CREATE DATABASE d${node.pid}`);
-        connection.destroy();
-      }
+    const stop = async (node: ChildProcess): Promise<void> => {
+      node.kill('SIGTERM');
+      await once(node, 'exit');
+    };
+    const expectWrite = async (id: number, password: string): Promise<void> => {
+      await cluster.converged();
+      const connection = await cluster.connect((await cluster.node(id)).rw, undefined, { user: 'root', password });
+      await connection.query(`CREATE DATABASE d${nodes.get(id)?.pid}`);
+      connection.destroy();
     };
     for (const id of [1, 2, 3]) start(id, join(older.path, 'bin', 'phxsql.js'));
     await cluster.converged();
 
-    await restartAll('with a space ');
+    await Promise.all([...nodes.values()].map(stop));
+    for (const id of [1, 2, 3]) start(id, BIN);
+    for (const id of [1, 2, 3]) await expectWrite(id, 'with a space ');
     const { warnings } = await cluster.converged();
     expect(warnings.join('\n')).toMatch(/Line 1 of .* is a comment.*account admin set/s);
     await cluster.cli(['verify']);
@@ -58,7 +59,11 @@ test.runIf(FULL && inHistory(FIRST_RELEASE))(
     write('given', '\uFEFFa clean password \r\n');
     await cluster.cli(['account', 'admin', 'set', '--password-file', join(cluster.dir, 'given')]);
     write('cluster.secret', `${SECRET}\n`);
-    await restartAll('a clean password');
+    for (const [id, node] of [...nodes]) {
+      await stop(node);
+      start(id, BIN);
+      await expectWrite(id, 'a clean password');
+    }
     expect((await cluster.converged()).warnings).toEqual([]);
   },
 );

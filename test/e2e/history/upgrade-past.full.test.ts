@@ -1,4 +1,4 @@
-// A cluster of version 0.4.0 gets its history by a rolling upgrade, and nothing in its past raises an alarm.
+// A cluster of version 0.4.0 gets its history by an upgrade, and nothing in its past raises an alarm.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -40,13 +40,13 @@ describe.runIf(requireInCi(buildUnavailable(FIFTH_RELEASE)))(`a cluster of relea
     return old;
   }
 
-  /** Upgrades node by node. `lost` are former members that then return with their disks. */
+  /** Upgrades all nodes at once. `lost` are former members that then return with their disks. */
   async function expectUpgradeWithoutAlarm(old: TestCluster, lost: readonly number[] = []): Promise<void> {
     const ids = (await old.converged()).nodes.map(({ id }) => id);
     await old.cli(['cluster', 'stop']);
     const cluster = TestCluster.at(old.dir, old.offset);
     const setAside = ids.map((id) => setAsideOn(cluster, id));
-    const nodes = new Map(ids.map((id) => [id, new RunningNode(cluster.dir, id, release)]));
+    const nodes = new Map(ids.map((id) => [id, new RunningNode(cluster.dir, id, program())]));
     const restart = async (id: number): Promise<void> => {
       await nodes.get(id)?.stop();
       nodes.set(id, new RunningNode(cluster.dir, id, program()));
@@ -55,7 +55,8 @@ describe.runIf(requireInCi(buildUnavailable(FIFTH_RELEASE)))(`a cluster of relea
     };
     try {
       await cluster.converged();
-      for (const id of ids) await restart(id);
+      expect((await cluster.healthy()).histories).toBeUndefined();
+      await write(cluster);
       const historyOf = (id: number) => noteFromText(readFileSync(nodePaths(cluster.nodeDir(id)).history, 'utf8'))?.id;
       expect(new Set(await eventually('the notes', () => ids.map(historyOf))).size).toBe(1);
       for (const id of lost) {

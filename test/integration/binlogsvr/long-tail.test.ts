@@ -2,17 +2,17 @@
 
 import { expect, test, vi } from 'vitest';
 import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
-import { LongTail, THIS_BUILD } from './long-tail.ts';
+import { LongTail } from './long-tail.ts';
 
 test('Three candidates elect a master although each has 72 MiB of log behind its saved state.', async () => {
-  const cluster = await LongTail.stage([THIS_BUILD, THIS_BUILD, THIS_BUILD], 72);
+  const cluster = await LongTail.stage(72);
   await cluster.start([1, 2, 3]);
   expect(cluster.log(3).state.gtidSet.count()).toBe(0);
   await cluster.expectWhole(await cluster.elect([1, 2, 3]));
 });
 
 test('A node does not keep the tail that it loaded in the report of its store.', async () => {
-  const cluster = await LongTail.stage([THIS_BUILD, THIS_BUILD, THIS_BUILD], 2);
+  const cluster = await LongTail.stage(2);
   using open = vi.spyOn(SegmentLogStore, 'open');
   await cluster.start([1]);
   expect(open).toHaveLastResolvedWith(expect.objectContaining({ report: expect.objectContaining({ tail: [] }) }));

@@ -10,10 +10,9 @@ import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
-import { type Binlogsvr, type BinlogsvrOptions, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
+import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import type { ReplicatedLog } from '../../../binlogsvr/replicated-log.ts';
 import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
-import type { LogStore } from '../../../binlogsvr/store/store-port.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 
@@ -24,34 +23,24 @@ const MiB = 1024 * 1024;
 const CALL_MS = 5000;
 const PATIENCE = { timeout: 90_000 };
 
-/** The parts of a build of PhxSQL that these tests use. `store` is the prototype of its log store. */
-export type Build = Readonly<{
-  start: (options: BinlogsvrOptions) => Promise<Pick<Binlogsvr, 'replicatedLog' | 'close'>>;
-  store: LogStore;
-}>;
-
-export const THIS_BUILD: Build = { start: startBinlogsvr, store: SegmentLogStore.prototype };
-
 export class LongTail {
-  readonly #builds: readonly Build[];
   readonly #dir: string;
   readonly #nodes: readonly NodeAddress[];
-  readonly #running = new Map<number, Awaited<ReturnType<Build['start']>>>();
+  readonly #running = new Map<number, Binlogsvr>();
   #transactions = 0;
 
-  private constructor(builds: readonly Build[], dir: string, nodes: readonly NodeAddress[]) {
-    this.#builds = builds;
+  private constructor(dir: string, nodes: readonly NodeAddress[]) {
     this.#dir = dir;
     this.#nodes = nodes;
   }
 
   /**
-   * Returns a stopped cluster whose `present` nodes have acknowledged `mebibytes` transactions of 1 MiB. None of them has saved
+   * Returns a stopped cluster whose nodes have acknowledged `mebibytes` transactions of 1 MiB. None of them has saved
    * its state since, so none will know that those were chosen. A power cut has this effect, because the state is not
    * synced.
    */
-  static async stage(builds: readonly Build[], mebibytes: number, present = [1, 2, 3]): Promise<LongTail> {
-    const cluster = new LongTail(builds, await mkdtemp(join(tmpdir(), 'phxsql-tail-')), await rpcNodes(3));
+  static async stage(mebibytes: number): Promise<LongTail> {
+    const cluster = new LongTail(await mkdtemp(join(tmpdir(), 'phxsql-tail-')), await rpcNodes(3));
     onTestFinished(async () => {
       await cluster.#stop();
       await rm(cluster.#dir, { recursive: true, force: true });
@@ -64,13 +53,13 @@ export class LongTail {
     await cluster.#agree();
     await cluster.#stop();
 
-    const saves = [...new Set(builds)].map(({ store }) => vi.spyOn(store, 'saveState').mockResolvedValue());
-    await cluster.start(present);
+    const save = vi.spyOn(SegmentLogStore.prototype, 'saveState').mockResolvedValue();
+    await cluster.start([1, 2, 3]);
     await cluster.log(1).lead(PATIENCE.timeout);
     for (let i = 0; i < mebibytes; i += 1) await cluster.append(1);
     await cluster.#agree();
     await cluster.#stop();
-    for (const save of saves) save.mockRestore();
+    save.mockRestore();
     return cluster;
   }
 
@@ -80,7 +69,7 @@ export class LongTail {
 
   async start(nodes: readonly number[]): Promise<void> {
     for (const node of nodes) {
-      const binlogsvr = await (this.#builds[node - 1] as Build).start({
+      const binlogsvr = await startBinlogsvr({
         cluster: 'tail',
         self: this.#nodes[node - 1] as NodeAddress,
         nodes: this.#nodes,

@@ -96,14 +96,16 @@ describe.each([
   });
 
   test.skipIf(!inHistory(SECOND_RELEASE))(
-    'A node uses gRPC with version 0.1.0, until that node is upgraded.',
+    'Version 0.1.0, which knows only gRPC, is told that it is too old, and is admitted once it is upgraded.',
     async () => {
       const folder = await mkdtemp(join(dir, 'release-'));
       unpackBuild(SECOND_RELEASE, folder);
       const { startBinlogsvr: build } = await import(join(folder, 'binlogsvr/binlogsvr.ts'));
       await start(1, await securityOf(1));
       const dataDir = await start(2, await securityOf(2), { build });
-      await expectConnections('gRPC');
+      for (const svr of running.values())
+        await expect.poll(() => svr.replicatedLog.peers()[0].reason).toMatch(/node 2 .* too old .* 0\.5\.0 first/);
+      expect(kinds[0]).toEqual([]);
       await running.get(2).close();
       await start(2, await securityOf(2), { dataDir });
       await expectConnections('socket');

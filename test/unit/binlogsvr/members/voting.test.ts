@@ -4,6 +4,7 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { Voting } from '../../../../binlogsvr/members/voting.ts';
 import type { PeerHello } from '../../../../binlogsvr/peers/peer-transport.ts';
+import { LOG_VERSION } from '../../../../binlogsvr/state/log-version.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { Member } from '../../../../binlogsvr/state/values.ts';
@@ -113,6 +114,7 @@ it('a stranger is talked to if it wants to join, or if it has a log and this sto
     empty: false,
     founders: [],
     leaseAge: null,
+    logVersion: LOG_VERSION,
   };
   const unknown = 'node 4 is not known to node 3: it is neither in its configuration nor a member in its log';
   const joins = { host: '127.0.0.1', rpc: 17004 };
@@ -147,6 +149,7 @@ it('a stranger that is further in the same log is talked to: it became a member 
     empty: false,
     founders: [],
     leaseAge: null,
+    logVersion: LOG_VERSION,
     members: [stranger, self],
   };
   const talks = (said: Partial<PeerHello>, at = state, by = voting): boolean =>

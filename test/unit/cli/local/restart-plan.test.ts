@@ -108,7 +108,14 @@ describe('a restarted node is back', () => {
       agent: agent === null ? null : replicaReport(agent),
       ...view,
     };
-    const status = { view: full, executedIndex: 9, lagMs, pidsJson: '', purge: null } as unknown as NodeStatus;
+    const status = {
+      view: full,
+      executedIndex: 9,
+      lagMs,
+      peers: [],
+      pidsJson: '',
+      purge: null,
+    } as unknown as NodeStatus;
     const replies = new Map<NodeId, Reply>([[nodeId(2), { status }]]);
     const nodes = planCluster(2, 0).nodes.filter(({ id }) => id === 2);
     return notBack({ status: mergeStatus({ cluster: 'c', nodes }, replies, new Map()), replies }, 2);
