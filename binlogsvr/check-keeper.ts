@@ -1,6 +1,5 @@
 // Stores the state of the background check for the master's monitor, and passes orders for a repair to the agent.
 
-import { checkStateOf } from '../base/check/check-state.ts';
 import { type RepairVerdict, repairVerdict } from '../base/check/repair-verdict.ts';
 import { PhxError } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
@@ -8,7 +7,6 @@ import type { AgentReport, CheckReport, RepairOrder } from '../proto/binlogsvr-t
 import type { ReplicatedLog } from './replicated-log.ts';
 import { Retreat, type RetreatPort } from './retreat.ts';
 import { judgeCheck, loggedCheck } from './state/check-rule.ts';
-import { LOG_VERSION_OF, logVersionObjection } from './state/log-version.ts';
 import { pauseAt } from './state/pause.ts';
 
 /** An order that the agent has not taken up by then is dropped, so that it cannot surprise anybody later. */
@@ -27,16 +25,10 @@ export type CheckKeeperPort = RetreatPort &
     changed: () => void;
   }>;
 
-/**
- * The first such value moves the log to version 3, after which no node can go back to an older build. Progress alone is
- * not worth that. So an upgraded cluster keeps the state in its master's memory until `phxsql upgrade finalize`, or
- * until there is a difference, which the next election has to know of.
- */
 export class CheckKeeper {
   /** The time of the mark of unlogged writes that the agent may end, or 0. */
   spreadMark = 0;
   readonly #port: CheckKeeperPort;
-  #unlogged = { epoch: 0, json: '' };
   #order: Readonly<{ order: RepairOrder; until: number }> | null = null;
   #lastId = 0;
   /** Since when this node's data has been due for an automatic repair, and when the next attempt is. */
@@ -49,9 +41,7 @@ export class CheckKeeper {
   }
 
   get report(): CheckReport {
-    const { check, epoch } = this.#port.replicatedLog.state;
-    const json = check.json || (this.#unlogged.epoch === epoch ? this.#unlogged.json : '');
-    return { json, repairsItself: this.#port.repairsItself() };
+    return { json: this.#port.replicatedLog.state.check.json, repairsItself: this.#port.repairsItself() };
   }
 
   /** Says what the cluster does about the nodes that differ. Under a pause, or with `repair = "off"`, it does nothing. */
@@ -71,20 +61,13 @@ export class CheckKeeper {
   /** @throws PhxError WRONG_EPOCH unless this node is the master of `epoch`, or whatever the log answers */
   async write(epoch: number, json: string, timeoutMs: number): Promise<void> {
     const { replicatedLog } = this.#port;
-    const { state, self, membership } = replicatedLog;
+    const { state, self } = replicatedLog;
     if (!state.open || state.epoch !== epoch || state.master !== self.node) {
       throw new PhxError('WRONG_EPOCH', 'store the state of the check: this node is no longer the master');
     }
     const value = { kind: 'setCheck', version: state.check.version, json } as const;
     const verdict = judgeCheck(state, value);
     if ('code' in verdict) throw new PhxError(verdict.code, verdict.reason);
-    const mayRaise = (): boolean =>
-      checkStateOf(json).findings.length > 0 &&
-      logVersionObjection(LOG_VERSION_OF.setCheck, self.node, state.members, membership.connected) === null;
-    if (state.logVersion < LOG_VERSION_OF.setCheck && !mayRaise()) {
-      this.#unlogged = { epoch, json };
-      return;
-    }
     const { code, reason } = await replicatedLog.propose(value, 'lease', timeoutMs);
     if (code !== null) throw new PhxError(code, reason);
   }

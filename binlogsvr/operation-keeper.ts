@@ -4,7 +4,6 @@ import type { Clock } from '../base/ports.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { Operation, OperationReply, OperationRequest } from '../proto/binlogsvr-types.ts';
 import type { ReplicatedLog } from './replicated-log.ts';
-import { LOG_VERSION_OF } from './state/log-version.ts';
 import { NO_OPERATION, type OperationValue } from './state/operation.ts';
 
 /** A turn expires when it has not been renewed for this long. */
@@ -51,9 +50,7 @@ export class OperationKeeper {
   /** Takes, renews or ends a turn. Each request may be repeated. @throws PhxError if the log does not answer */
   async request({ step, id, what, by }: OperationRequest, timeoutMs: number): Promise<OperationReply> {
     const { replicatedLog, clock, switchesOver } = this.#port;
-    const { operation, logVersion } = replicatedLog.state;
-    // A turn is not worth raising the log's version, after which no node could go back to an older build.
-    if (logVersion < LOG_VERSION_OF.setOperation) return { result: 'older', holder: null };
+    const { operation } = replicatedLog.state;
     if (!this.#grants) return { result: 'later', holder: null };
     const isOwn = operation.id === id;
     const isFree = step === 'take' && operation.what === '' && !switchesOver();

@@ -258,7 +258,10 @@ export class DumpFeed {
     return delay({ after }, BATCH_EVERY_MS, signal);
   }
 
-  /** An older build that cloned a replica with open holes would apply the members of those batches a second time. */
+  /**
+   * A node of the preview that cloned a replica with open holes would apply the members of those batches a second time.
+   * It is no peer of this build, but a clone does not ask for that.
+   */
   get #allMembersKnowBatches(): boolean {
     return this.#source.state.logVersion >= LOG_VERSION_OF.allowBatches || !ruleHolds('batches-need-every-member');
   }

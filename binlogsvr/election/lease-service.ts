@@ -7,7 +7,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Outcome } from '../../proto/binlogsvr-types.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
-import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
+import { LOG_VERSION, logVersionObjection, PEER_LOG_VERSION_MIN } from '../state/log-version.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import { pauseAt } from '../state/pause.ts';
 import type { Applied } from '../state/state-types.ts';
@@ -44,7 +44,7 @@ export class LeaseService {
         throw new PhxError('NOT_SUCCESSOR', 'the log has its baseline already');
       const { founders: members, membership } = replicatedLog;
       const all = logVersionObjection(LOG_VERSION, this.#self, members, membership.connected) === null;
-      const more = { ...(all ? { logVersion: LOG_VERSION } : {}), ...(source === '' ? {} : { source }) };
+      const more = { logVersion: all ? LOG_VERSION : PEER_LOG_VERSION_MIN, ...(source === '' ? {} : { source }) };
       return { kind: 'baseline', node: this.#self, gtidSet: set, members, ...more };
     });
   }
@@ -166,17 +166,11 @@ export class LeaseService {
     const fenced = await this.fence(epoch, false, timeoutMs / 2);
     if (!fenced.accepted) return fenced;
     return this.#decide(timeoutMs / 2, async (left) => {
-      const replicatedLog = this.#replicatedLog;
-      // The lost master is not there to say which log version it knows, so the log must have reached this one before.
-      if (replicatedLog.state.logVersion < LOG_VERSION_OF.skip) {
-        throw new PhxError('MEMBER_REFUSED', 'some members may still run an older PhxSQL, which cannot skip');
-      }
-      await replicatedLog.lead(left());
+      await this.#replicatedLog.lead(left());
       return { kind: 'skip', epoch: epochOf(epoch), gtids: GtidSet.parse(gtids).toString() };
     });
   }
 
-  /** The log of a standby cluster has had log version 2 from its baseline on, so every member knows this value. */
   changeSource(value: Extract<LogValue, { kind: 'changeSource' }>, timeoutMs: number): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
       const replicatedLog = this.#replicatedLog;
@@ -189,11 +183,8 @@ export class LeaseService {
 
   changeSites(value: Extract<LogValue, { kind: 'demote' | 'setSiteRecord' }>, timeoutMs: number): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
-      const replicatedLog = this.#replicatedLog;
-      if (replicatedLog.state.logVersion < LOG_VERSION_OF[value.kind])
-        throw new PhxError('MEMBER_REFUSED', 'not every node is known to run this release');
-      this.#assertMaster(replicatedLog.state.epoch);
-      await replicatedLog.lead(left());
+      this.#assertMaster(this.#replicatedLog.state.epoch);
+      await this.#replicatedLog.lead(left());
       return value;
     });
   }

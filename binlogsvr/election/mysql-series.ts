@@ -43,13 +43,13 @@ export function seriesObjection(
   return null;
 }
 
-/** The series all members have reached, or why there is none to be finalized. `isFinal`: that was done before. */
+/** The series all members have reached, or why there is none to be finalized. */
 export function seriesToFinalize(
   self: number,
   own: Software | undefined,
   state: Pick<ReplicatedState, 'members' | 'mysqlSeries'>,
   connected: readonly PeerHello[],
-): Readonly<{ series: string } | { series: null; reason: string; isFinal?: true }> {
+): Readonly<{ series: string } | { series: null; reason: string }> {
   const no = (reason: string) => ({ series: null, reason });
   const found = new Map<number, string>();
   for (const { node, storeId, kind } of state.members) {
@@ -70,6 +70,6 @@ export function seriesToFinalize(
     return no(`node ${lowest[0]} still runs MySQL ${lowest[1]} (${who}): upgrade it first`);
   }
   if (state.mysqlSeries !== '' && compareSeries(lowest[1], state.mysqlSeries) <= 0)
-    return { ...no(`finalized already: MySQL ${state.mysqlSeries}`), isFinal: true };
+    return no(`finalized already: MySQL ${state.mysqlSeries}`);
   return { series: lowest[1] };
 }

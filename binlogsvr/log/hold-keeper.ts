@@ -13,7 +13,6 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { HoldLogRequest, LogHoldStatus, MemberOutcome } from '../../proto/binlogsvr-types.ts';
-import { LOG_VERSION_OF } from '../state/log-version.ts';
 import { votersOf } from '../state/membership.ts';
 import type { NamedHold } from '../state/named-holds.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
@@ -204,12 +203,9 @@ export class HoldKeeper {
   async #write(timeoutMs: number, edit: Edit): Promise<MemberOutcome> {
     const { state, leading, propose } = this.#port;
     if (!leading()) return this.#outcome('NOT_LEADER', 'this node is not the master');
-    const { holds, logVersion } = state();
+    const { holds } = state();
     const list = await edit(holds.list);
     if (JSON.stringify(list) === JSON.stringify(holds.list)) return this.#outcome('', '');
-    // The master raises the version by itself, as soon as every member is connected and knows it.
-    if (logVersion < LOG_VERSION_OF.setHolds)
-      return this.#outcome('MEMBER_REFUSED', 'not every node is known to run this release');
     const { code, reason } = await propose({ kind: 'setHolds', version: holds.version, list }, timeoutMs);
     return this.#outcome(code ?? '', reason);
   }

@@ -12,7 +12,7 @@ import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
 import type { PeerHello, Software } from '../peers/peer-transport.ts';
 import { loggedCheck } from '../state/check-rule.ts';
-import { LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
+import { LOG_VERSION_OF, logVersionObjection, PEER_LOG_VERSION_MIN } from '../state/log-version.ts';
 import { judgeMembership, kindOf, memberAt, memberOf, votersOf, votes, wasRemoved } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import type { ElectionRule, LogValue, Member, MembershipValue, PeerAddress } from '../state/values.ts';
@@ -201,7 +201,6 @@ export class Membership {
   /** Turns maintenance on or off. A master switches over first, and the caller then asks the new master. */
   setMaintenance(node: NodeId, on: boolean, timeoutMs: number): Promise<MemberOutcome> {
     return this.#runExclusive(`maintenance of node ${node}`, timeoutMs, async (deadline) => {
-      this.#requireKnown('setMaintenance'); // This check comes first so that no switchover is wasted.
       if (on && this.#isMaster(node)) await this.#switchAway(deadline);
       const { configVersion } = this.#port.state();
       return this.#port.submit({ kind: 'setMaintenance', node, on, configVersion }, deadline);
@@ -231,21 +230,12 @@ export class Membership {
     });
   }
 
-  /**
-   * Records in the log that all members run the new MySQL series, and moves the log to version 3 if all of
-   * them know it. It fails in the same ways as the other changes.
-   */
+  /** Records in the log that all members run the new MySQL series. It fails in the same ways as the other changes. */
   finalizeUpgrade(own: Software | undefined, timeoutMs: number): Promise<MemberOutcome> {
     return this.#runExclusive('finalizing the upgrade', timeoutMs, async (deadline) => {
       const { self, state, submit } = this.#port;
       const found = seriesToFinalize(self, own, state(), this.connected);
-      const { logVersion, members, check, mysqlSeries } = state();
-      const wanted = LOG_VERSION_OF.setCheck;
-      const raises = logVersion < wanted && logVersionObjection(wanted, self, members, this.connected) === null;
-      if (found.series === null && !(raises && found.isFinal)) throw refused(found.reason);
-      const raised = raises ? await submit({ kind: 'setCheck', ...check }, deadline) : null;
-      if (found.series === null)
-        return { ...(raised as Applied), reason: `all nodes run the new PhxSQL, and still MySQL ${mysqlSeries}` };
+      if (found.series === null) throw refused(found.reason);
       const applied = await submit({ kind: 'finalizeUpgrade', mysqlSeries: found.series }, deadline);
       return { ...applied, reason: applied.accepted ? `MySQL ${found.series}` : applied.reason };
     });
@@ -256,7 +246,7 @@ export class Membership {
     const { self, state } = this.#port;
     const version = LOG_VERSION_OF[kind];
     const { logVersion, members } = state();
-    if (version <= logVersion) return;
+    if (version <= Math.max(logVersion, PEER_LOG_VERSION_MIN)) return;
     const objection = logVersionObjection(version, self, members, this.connected);
     if (objection !== null) throw refused(objection);
   }
@@ -436,33 +426,28 @@ export class Membership {
     });
   }
 
-  /**
-   * On the leader, raises the log's version as soon as every member is connected and runs a build that knows the next one.
-   * Version 4 comes with the first mark of the history.
-   */
+  /** On the leader, raises the log's version as soon as every member is connected and runs a build that knows the next one. */
   #raiseVersion(now: number): void {
     const { self, leading, state, submit } = this.#port;
-    const { baseline, logVersion, members, history } = state();
-    const kind = history.id === '' ? 'allowBatches' : 'beginVersion5';
+    const { logVersion, members, history } = state();
+    const kind = 'beginVersion5';
     const wanted = LOG_VERSION_OF[kind];
-    if (logVersion >= wanted || baseline === null || !leading() || now < this.#raiseAt) return;
+    if (logVersion >= wanted || history.id === '' || !leading() || now < this.#raiseAt) return;
     this.#raiseAt = now + ADMIT_MS;
     if (logVersionObjection(wanted, self, members, this.connected) !== null) return;
     void runTask(this.#port, 'log_version', () => submit({ kind }, now + ADMIT_MS));
   }
 
   /**
-   * On the leader, begins the history as soon as every member runs a build that keeps one. It also adds a mark when
-   * another history has appeared. A node that took values from both in that moment then gets another digest than its
-   * peers, and is refused too.
+   * On the leader, begins the history of a log from before version 4, which every admitted peer knows. It also adds a
+   * mark when another history has appeared. A node that took values from both in that moment then gets another digest
+   * than its peers, and is refused too.
    */
   #markHistory(now: number): void {
-    const { self, leading, state, submit, history, random } = this.#port;
-    const { baseline, members, history: own } = state();
+    const { leading, state, submit, history, random } = this.#port;
+    const { baseline, history: own } = state();
     if ((own.id !== '' && !history.wantsMark) || baseline === null || !leading() || now < this.#markAt) return;
     this.#markAt = now + ADMIT_MS;
-    if (own.id === '' && logVersionObjection(LOG_VERSION_OF.markHistory, self, members, this.connected) !== null)
-      return;
     history.wantsMark = false;
     const mark = { kind: 'markHistory', nonce: random.below(2 ** 31) } as const;
     void runTask(this.#port, 'history_mark', () => submit(mark, now + ADMIT_MS)).then((reason) => {

@@ -7,7 +7,9 @@ import type { LogValue, Member } from './values.ts';
  * kind of value has the log version that introduced it. Peers announce the newest version that they know in their
  * hello, and the state records the version that the log has reached:
  *
- *   version 0 ──all members are connected and know 1, and a value of 1 is chosen──► version 1: older peers are refused
+ *   version 4 ──all members are connected and know 5, and a value of 5 is chosen──► version 5: older peers are refused
+ *
+ * Values up to PEER_LOG_VERSION_MIN need no such wait, because a peer that does not know them is always refused.
  *
  * A new kind of value gets the next number, unless the present number has not been released yet.
  */

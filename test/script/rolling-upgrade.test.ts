@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
-import { LOG_VERSION } from '../../binlogsvr/state/log-version.ts';
+import { LOG_VERSION, PEER_LOG_VERSION_MIN } from '../../binlogsvr/state/log-version.ts';
 import { World } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, without } from './steps.ts';
 
@@ -76,47 +76,38 @@ test('finalizing needs all members on one series; then the log keeps older ones 
   expect(world.at(2).state.master).toBe(nodeId(2));
 });
 
-/** Makes node `n` look to its peers like an older build, which reports no log version. */
-function older(world: World, n: number): void {
+/** Makes node `n` look to its peers like the previous release. */
+function previous(world: World, n: number): void {
   const replicatedLog = world.at(n);
   const plain = replicatedLog.hello.bind(replicatedLog);
-  replicatedLog.hello = () => {
-    const { logVersion: _, ...told } = plain();
-    return told;
-  };
+  replicatedLog.hello = () => ({ ...plain(), logVersion: PEER_LOG_VERSION_MIN });
   for (const node of world.nodes) if (node !== n) world.at(node).onPeerChanged(replicatedLog.hello());
 }
+
+const versionsIn = (world: World): number[] => world.nodes.map((node) => world.at(node).state.logVersion);
 
 /*
  * A later build adds a kind of value. An older build would exit on reading it, and again after each restart.
  *
- *      node 1 (master)                node 2      node 3 (older build)
- *      setMaintenance{2}: refused                 is running
+ *      node 1 (master)                node 2      node 3 (previous release)
+ *      waits                                      is running, and then away
  *                                                 is upgraded
- *      setMaintenance{2}: accepted
+ *      raises the version
  *                                                 is downgraded: refused by all
  */
-test('a value that an older build does not know waits until all members know it; then older builds are refused', async () => {
+test('the newest version begins once the last member has been upgraded, and older builds are then refused', async () => {
   const world = await World.start();
-  older(world, 3);
+  previous(world, 3);
   await world.elect(1);
-  const maintenance = (on: boolean) => world.done(world.at(1).membership.setMaintenance(nodeId(2), on, 2000));
-  const { appliedIndex } = world.at(1).state;
-  expect(await maintenance(true)).toMatchObject({
-    accepted: false,
-    code: 'MEMBER_REFUSED',
-    reason: expect.stringContaining('node 3 runs an older build'),
-  });
-  expect(world.at(1).state.appliedIndex).toBe(appliedIndex);
+  await world.run(2500);
+  expect(versionsIn(world)).toEqual(world.nodes.map(() => PEER_LOG_VERSION_MIN));
   world.kill(3);
-  expect((await maintenance(true)).reason).toContain('node 3 is not connected');
+  await world.run(2500);
+  expect(world.at(1).state.logVersion).toBe(PEER_LOG_VERSION_MIN);
   await world.boot(3);
-  await world.until('node 3 is back', () => world.at(1).membership.connected.length === 2);
-  expect(await maintenance(true)).toMatchObject({ accepted: true });
-  const { logVersion: _, ...told } = world.at(3).hello();
-  expect(world.at(1).admit(told)).toContain('too old for what the log holds');
-  world.kill(3); // From now on it does not matter that a node is down.
-  expect(await maintenance(false)).toMatchObject({ accepted: true });
+  await world.until('the newest version', () => versionsIn(world).every((version) => version === LOG_VERSION));
+  const downgraded = { ...world.at(3).hello(), logVersion: PEER_LOG_VERSION_MIN };
+  expect(world.at(1).admit(downgraded)).toContain('too old for what the log holds');
 });
 
 test('a cluster that was bootstrapped by builds that know all values takes such a value with a node down', async () => {
@@ -126,23 +117,17 @@ test('a cluster that was bootstrapped by builds that know all values takes such 
   expect(outcome).toMatchObject({ accepted: true });
 });
 
-test('batches and the history begin by themselves once the last member has been upgraded, and not while it is away', async () => {
+test('a log of an older release gets its history while a member is away, which then returns', async () => {
   const world = await World.start();
-  older(world, 3);
-  await world.elect(1);
-  const versions = () => world.nodes.map((node) => world.at(node).state.logVersion);
-  await world.run(2500);
-  expect(versions()).toEqual([0, 0, 0]);
   world.kill(3);
-  await world.run(2500);
-  expect(world.at(1).state.logVersion).toBe(0);
+  await world.done(world.at(1).lead(2000));
+  const baseline = { kind: 'baseline', node: nodeId(1), gtidSet: '', members: world.at(1).founders } as const;
+  await world.done(world.at(1).propose(baseline, 'data', 2000));
+  await world.until('the history begins', () => world.at(1).state.history.id !== '');
+  expect(world.at(1).state).toMatchObject({ logVersion: PEER_LOG_VERSION_MIN, history: { since: 2 } });
   await world.boot(3);
-  await world.until('all have reached the newest version', () =>
-    versions().every((version) => version === LOG_VERSION),
-  );
-  expect(new Set(world.nodes.map((node) => world.at(node).state.history.id))).toEqual(
-    new Set([expect.stringMatching(/^\w{8}$/)]),
-  );
+  await world.until('the newest version', () => versionsIn(world).every((version) => version === LOG_VERSION));
+  expect(new Set(world.nodes.map((node) => world.at(node).state.history.id)).size).toBe(1);
 });
 
 test('a node from before 0.5.0 is refused with advice, even by a log that it could read', async () => {

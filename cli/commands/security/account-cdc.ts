@@ -7,7 +7,6 @@ import { CDC_ROLE, holdOfCdcAccount } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { addressText, nodeList } from '../../../base/text/wording.ts';
-import { LOG_VERSION_OF } from '../../../binlogsvr/state/log-version.ts';
 import { quotedName } from '../../../mysql/sql/quoted-name.ts';
 import { GRANT_MODE_SQL, grantModeIn } from '../../../mysqld/accounts/partial-revokes.ts';
 import type { Query } from '../../../mysqld/mysqld-admin.ts';
@@ -78,12 +77,7 @@ export async function addCdc(cluster: ClusterClient, name: string, flags: CdcAdd
   const password = await cluster.unlessInterrupted(() => readGivenPassword(flags.passwordFile));
   const action = `add the account ${name}`;
   using master = await openMasterSession(cluster, action);
-  const { query, view } = master;
-  if (flags.holdLog && (view.logVersion ?? 0) < LOG_VERSION_OF.setHolds) {
-    throw new PhxError('MEMBER_REFUSED', `${action}: not every node is known to run this release`, {
-      hint: 'upgrade and start all nodes first, or leave out --hold-log',
-    });
-  }
+  const { query } = master;
   await query(`SET SESSION sql_mode = '${AGENT_SQL_MODE}'`);
   if ((await query(`SELECT 1 FROM mysql.user WHERE User = ${sqlText(name)}`)).length > 0) {
     const isCdc = (await cdcAccounts(query)).some((account) => account.name === name);

@@ -24,8 +24,6 @@ import { openMasterSession } from './master-session.ts';
 export type WildcardsOptions = Where & Readonly<{ yes?: true; json?: true }>;
 
 const ACTION = 'enable wildcard grants';
-/** A log of this version admits only nodes that follow the marker. An older node would keep partial_revokes ON. */
-const LOG_VERSION_MIN = 2;
 
 const PARTIAL_REVOKES_SQL = `SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account, r.db, r.privilege FROM mysql.user,
   JSON_TABLE(User_attributes, '$.Restrictions[*]' COLUMNS (db VARCHAR(64) CHARACTER SET utf8mb4 PATH '$.Database',
@@ -53,16 +51,11 @@ const liftStatement = ({ account, schema, privileges }: Revoke): string =>
 
 export async function enableWildcards(cluster: ClusterClient, flags: WildcardsOptions): Promise<number> {
   using master = await openMasterSession(cluster, ACTION);
-  const { query, view } = master;
+  const { query } = master;
   const { enabled, marked } = grantModeIn(await query(GRANT_MODE_SQL));
   if (marked && !enabled) {
     await report(flags.json, { enabled: true, grants: [], writers: [] }, 'Wildcard grants already work.');
     return 0;
-  }
-  if ((view.logVersion ?? 0) < LOG_VERSION_MIN) {
-    throw new PhxError('MEMBER_REFUSED', `${ACTION}: not every node is known to run this release`, {
-      hint: 'upgrade and start all nodes first',
-    });
   }
   const revokes = await partialRevokes(query);
   refuseOwnRevokes(revokes.filter((revoke) => !isOurs(revoke)));

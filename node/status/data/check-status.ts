@@ -38,7 +38,7 @@ export type CheckStatus = Readonly<{
   off: string | null;
   /** Why the check has made no progress for ten minutes, or null. */
   stalled: string | null;
-  /** False while the state is only in the master's memory, as it is until the last node is upgraded from 0.1.0. */
+  /** False while the state is only in the master's memory, where 0.5.0 keeps it while a member still runs 0.1.0. */
   survivesFailover: boolean;
   pass: Readonly<{ beganAt: string; tables: number; total: number; rows: number }> | null;
   lastPass: Readonly<{

@@ -46,6 +46,7 @@ test.runIf(requireInCi(buildUnavailable(FIFTH_RELEASE)))(
 
       await run(2, program());
       await makeMaster(2);
+      await eventually('log version 4', async () => (await logVersionOf(cluster)) === 4);
       await makeMaster(1);
       await run(1, program());
       await makeMaster(1);

@@ -29,21 +29,6 @@ const keeperOf = (world: World, node: number, repairsItself = false, switchover 
     switchover,
   });
 
-/** A cluster at log version 2 whose node 3 still runs the build that knows no more. All run MySQL 9.7. */
-async function upgrading(): Promise<Readonly<{ world: World; upgradeLast: () => void }>> {
-  const world = await World.start();
-  const runs = { build: '1', mysql: '9.7.4' };
-  const announce = (node: number, logVersion: number): void => {
-    const hello = { ...world.at(node).hello(), logVersion, runs };
-    world.at(1).onPeerChanged(hello);
-  };
-  announce(3, 2);
-  await world.elect(1);
-  await world.until('version 2', () => world.at(1).state.logVersion === 2);
-  announce(2, 3);
-  return { world, upgradeLast: () => announce(3, 3) };
-}
-
 describe('the state of the check', () => {
   test('has a stored form that does not change, and a duplicate of its value changes nothing', () => {
     const fixture = (name: string): Buffer =>
@@ -80,35 +65,6 @@ describe('the state of the check', () => {
     await world.until('all have it', () => keeperOf(world, 3).report.json === PROGRESS);
     await expect(keeperOf(world, 2).write(epoch, DIFFERENCE, 2000)).rejects.toMatchObject({ code: 'WRONG_EPOCH' });
     await expect(keeperOf(world, 1).write(epoch + 1, DIFFERENCE, 2000)).rejects.toMatchObject({ code: 'WRONG_EPOCH' });
-  });
-
-  test('does not shut older builds out for mere progress, and never while one is a member', async () => {
-    const { world, upgradeLast } = await upgrading();
-    const keeper = keeperOf(world, 1);
-    const versionAfter = async (json: string): Promise<number> => {
-      await world.done(keeper.write(1, json, 2000));
-      expect(keeper.report.json).toBe(json);
-      return world.at(1).state.logVersion;
-    };
-    expect(await versionAfter(DIFFERENCE)).toBe(2);
-    upgradeLast();
-    expect(await versionAfter(PROGRESS)).toBe(2);
-    expect(await versionAfter(DIFFERENCE)).toBe(3);
-  });
-
-  test('is in the log after an upgrade is finalized, also if MySQL was finalized before', async () => {
-    const { world, upgradeLast } = await upgrading();
-    const finalize = async () => {
-      const { accepted } = await world.done(
-        world.at(1).membership.finalizeUpgrade({ build: '1', mysql: '9.7.4' }, 2000),
-      );
-      return [accepted, world.at(1).state.logVersion];
-    };
-    expect(await finalize()).toEqual([true, 2]);
-    expect(await finalize()).toEqual([false, 2]);
-    upgradeLast();
-    expect(await finalize()).toEqual([true, 3]);
-    expect(await finalize()).toEqual([false, 3]);
   });
 });
 

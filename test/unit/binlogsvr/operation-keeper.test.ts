@@ -6,7 +6,6 @@ import { Prng } from '../../../base/prng.ts';
 import { switchOff } from '../../../base/rules.ts';
 import { OPERATION_MS, OperationKeeper } from '../../../binlogsvr/operation-keeper.ts';
 import type { ReplicatedLog } from '../../../binlogsvr/replicated-log.ts';
-import { initialState } from '../../../binlogsvr/state/state-machine.ts';
 import { operationIn } from '../../../node/status/operation-status.ts';
 import { OperationTurn, type TurnPort } from '../../../node/status/operation-turn.ts';
 import type { Reply } from '../../../node/status/reply.ts';
@@ -221,13 +220,13 @@ describe('the turn of a planned operation', () => {
     ]);
   });
 
-  it('is done without during an upgrade, and never raises the version of the log', async () => {
+  it('is done without if an older master grants none', async () => {
     const cluster = await Cluster.start();
-    const propose = () => expect.unreachable();
-    const replicatedLog = { state: { ...initialState(), logVersion: 3 }, leading: true, leaseRemainingMs: 1, propose };
-    const keeper = new OperationKeeper({ replicatedLog, clock: cluster.world.clock, switchesOver: () => false });
     const unknown = fromServiceError({ code: 12, details: 'The server does not implement the method' }, 'setOperation');
-    for (const setOperation of [keeper.request.bind(keeper), () => Promise.reject(unknown)]) {
+    for (const setOperation of [
+      async () => ({ result: 'older', holder: null }) as const,
+      () => Promise.reject(unknown),
+    ]) {
       const node = () => ({ setOperation, [Symbol.asyncDispose]: async () => {} });
       const turn = cluster.command('restart of node 2', { node });
       await cluster.done(turn.take(WAIT_MS).then(() => turn.confirm()));

@@ -141,20 +141,6 @@ describe('a named hold', () => {
     expect(outcomes.map(({ code }) => code)).toEqual([...Array(NAMED_HOLDS_MAX).fill(''), 'MEMBER_REFUSED']);
   });
 
-  test('is not written while a member may run a build that does not know it', async () => {
-    const world = new World(3, 1);
-    for (const node of world.nodes) {
-      const log = await world.boot(node);
-      const hello = log.hello.bind(log);
-      if (node === 3) log.hello = () => ({ ...hello(), logVersion: 1 });
-    }
-    await world.until('all vote', () => world.nodes.every((node) => world.at(node).mayVote));
-    await world.elect(1);
-    await pass(world, 3000);
-    expect(await change(world, 1, 'archive', '')).toMatchObject({ code: 'MEMBER_REFUSED' });
-    expect(world.at(1).state.logVersion).toBeLessThan(2);
-  });
-
   test('has a stored form that does not change, and a duplicate of its value changes nothing', () => {
     const bytes = Buffer.from('c2012409000000000000000012190a056364633a61110000000000001440190000000000002240', 'hex');
     const list = [{ name: 'cdc:a', from: instanceId(5), next: instanceId(9) }];
