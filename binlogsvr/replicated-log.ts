@@ -611,10 +611,6 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       case 'learned':
         this.retention.repairs.learned(from, storeId, message.entries);
         break;
-      case 'prepare':
-        // A candidate of an older build would depose one that works through a long tail again and again.
-        if (!message.takesParts && (this.#core.campaignsInParts || this.#waitsForRival())) return;
-        break;
       case 'nack':
         this.#campaigner.refused(message.reason);
         break;
@@ -623,7 +619,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const [reply] = this.#step({ kind: 'message', from, message, voter, leaseRuns }).sendAfterPersist;
     if (message.kind !== 'prepare' || reply === undefined) return;
     this.#campaigner.promised(from, message.ballot);
-    if (message.takesParts) this.#rivalWait.replied(message.from, reply, this.#options.clock.now());
+    this.#rivalWait.replied(message.from, reply, this.#options.clock.now());
   }
 
   #waitsForRival(): boolean {

@@ -96,16 +96,13 @@ export class Acceptor {
 
   /**
    * A whole promise reports everything above chosenUpTo, whatever the prepare asks for, and a part says where it
-   * begins. The proposer may have restarted and may know less than when it sent the prepare. An older build ignores a
-   * part, so it wins only if a majority can send it whole promises.
+   * begins. The proposer may have restarted and may know less than when it sent the prepare.
    */
-  #promise({ ballot, from, takesParts }: Prepare): Message {
+  #promise({ ballot, from }: Prepare): Message {
     const { chosenUpTo, bytes } = this.#window;
-    const { promiseBytes, wholePromiseBytes } = this.#bounds;
+    const { promiseBytes } = this.#bounds;
     const tail = this.#window.entries();
-    if (bytes <= (takesParts ? promiseBytes : wholePromiseBytes)) {
-      return { kind: 'promise', ballot, chosenUpTo, accepted: tail };
-    }
+    if (bytes <= promiseBytes) return { kind: 'promise', ballot, chosenUpTo, accepted: tail };
     const wanted = tail.filter(({ instance }) => instance >= from);
     const accepted = firstThatFit(wanted, promiseBytes);
     return { kind: 'promisePart', ballot, chosenUpTo, accepted, from, more: accepted.length < wanted.length };

@@ -22,8 +22,6 @@ export type PaxosBounds = Readonly<{
   acceptBytes: number;
   /** The most bytes of values in one promise. A longer tail is reported in parts, each with at least one value. */
   promiseBytes: number;
-  /** The most bytes of values in a promise to a proposer of an older build, which needs the whole tail at once. */
-  wholePromiseBytes: number;
 }>;
 
 const MiB = 1024 * 1024;
@@ -33,8 +31,6 @@ export const MAX_IN_FLIGHT_BYTES = 8 * MiB;
 export const MAX_IN_FLIGHT_LEASE = 8;
 export const ACCEPT_MESSAGE_BYTES_MAX = 4 * MiB;
 const PROMISE_BYTES_MAX = 2 * MiB;
-/** This leaves room for the entries' other fields in a gRPC message of 64 MiB. */
-const WHOLE_PROMISE_BYTES_MAX = 60 * MiB;
 
 /** With these limits a follower can fall two full windows behind its leader before it has to request values. */
 export const DEFAULT_BOUNDS: PaxosBounds = {
@@ -46,7 +42,6 @@ export const DEFAULT_BOUNDS: PaxosBounds = {
   learnPendingBytes: 16 * MiB,
   acceptBytes: ACCEPT_MESSAGE_BYTES_MAX,
   promiseBytes: PROMISE_BYTES_MAX,
-  wholePromiseBytes: WHOLE_PROMISE_BYTES_MAX,
 };
 
 /** An unanswered prepare or accept is resent after this time, which then doubles up to the maximum. */

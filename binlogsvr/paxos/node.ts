@@ -108,11 +108,6 @@ export class PaxosNode {
     return this.#proposer.state !== 'idle' && !this.leading;
   }
 
-  /** True while this node's campaign works through a long tail, part by part. */
-  get campaignsInParts(): boolean {
-    return this.#proposer.inParts;
-  }
-
   /** True while this node fetches values that its peers know to be chosen. */
   get catchesUp(): boolean {
     return this.#learner.catchesUp;

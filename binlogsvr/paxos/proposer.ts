@@ -226,7 +226,7 @@ export class Proposer {
 
   /**
    * The reason `ballot` deposes this proposer at once. `lease` and `not-voter` only withhold that node's promise. A
-   * campaign in parts goes on while a majority backs it, because a candidate of an older build does not wait for it.
+   * campaign in parts goes on while a majority backs it, so that a rival that has not waited does not undo its work.
    */
   onNack(from: NodeId, nack: Nack, voter: boolean, effects: Effects): void {
     this.#see(nack.promised);
@@ -414,7 +414,7 @@ export class Proposer {
 
   #sendPrepare(to: NodeId, effects: Effects): void {
     const from = after(this.#window.chosenUpTo);
-    effects.sendNow.push({ to, message: { kind: 'prepare', ballot: this.#ballot, from, takesParts: true } });
+    effects.sendNow.push({ to, message: { kind: 'prepare', ballot: this.#ballot, from } });
   }
 
   /**

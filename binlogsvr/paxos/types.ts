@@ -11,8 +11,8 @@ export const CHOSEN_BALLOT = Number.MAX_SAFE_INTEGER as Ballot;
 
 /** Messages between acceptors, proposers and learners. Paxos Made Simple, section 2.2 and 3. */
 export type Message =
-  /** Phase 1a for every instance from `from` on. Older builds omit `takesParts`, as they do not know `promisePart`. */
-  | Readonly<{ kind: 'prepare'; ballot: Ballot; from: InstanceId; takesParts?: true }>
+  /** Phase 1a for every instance from `from` on. */
+  | Readonly<{ kind: 'prepare'; ballot: Ballot; from: InstanceId }>
   /** Phase 1b. It lists what the acceptor accepted above `chosenUpTo`. All earlier instances are known chosen. */
   | Readonly<{ kind: 'promise'; ballot: Ballot; chosenUpTo: InstanceId; accepted: readonly Entry[] }>
   /**

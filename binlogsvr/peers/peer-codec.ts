@@ -46,7 +46,7 @@ function entriesCrc(entries: readonly Entry[]): number {
 export function toWire(message: PeerMessage): WireMessage {
   switch (message.kind) {
     case 'prepare':
-      return { prepare: { ballot: message.ballot, from: message.from, takesParts: message.takesParts === true } };
+      return { prepare: { ballot: message.ballot, from: message.from, takesParts: true } };
     case 'promise':
       return { promise: promiseOut(message) };
     case 'promisePart':
@@ -146,12 +146,7 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
   const { kind, body } = { kind: wire.body, body: wire[wire.body] } as Received;
   switch (kind) {
     case 'prepare':
-      return {
-        kind,
-        ballot: ballotIn(body.ballot),
-        from: instanceIn(body.from),
-        ...(body.takesParts && { takesParts: true }),
-      };
+      return { kind, ballot: ballotIn(body.ballot), from: instanceIn(body.from) };
     case 'promise':
       return { kind, ...promiseIn(body) };
     case 'promisePart':

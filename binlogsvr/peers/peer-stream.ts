@@ -6,7 +6,7 @@ import type { WireFrame, WireHello, WireMessage } from './peer-codec.ts';
 /**
  * The limit of a stream's send queue. Above it bulk messages are dropped, and the core sends them again. Above twice
  * the limit all messages are dropped. An empty queue takes a message of any size, because a retry would be just as
- * large. An example is a promise to an older build, which carries every accepted value that is not known to be chosen.
+ * large.
  */
 export const SEND_QUEUE_BYTES_MAX = 16 * 1024 * 1024;
 /** The most bytes passed to the connection but not yet written. A small message may have to wait behind this much. */

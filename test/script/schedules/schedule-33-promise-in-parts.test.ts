@@ -5,8 +5,8 @@ import type { Message } from '../../../binlogsvr/paxos/types.ts';
 import { at, ballot, core, entry, from, Script, said } from '../../unit/binlogsvr/paxos/paxos-script.ts';
 import { without } from '../steps.ts';
 
-/** A part holds two values of one letter each, and a whole promise to an older build holds four. */
-const bounds = { ...DEFAULT_BOUNDS, promiseBytes: 2, wholePromiseBytes: 4 };
+/** A part holds two values of one letter each. */
+const bounds = { ...DEFAULT_BOUNDS, promiseBytes: 2 };
 const CHOSEN = ['a', 'b', 'c', 'd', 'e'];
 const tailOf = (values: readonly string[]) => values.map((value, i) => entry(i + 1, ballot(1, 1), value));
 
@@ -76,21 +76,10 @@ test('33b: Without part-leaves-no-gap chosen values are replaced by no-ops.', ()
   expect(askedByAnEarlierProcess()).toEqual(['noop', 'noop', 'noop', 'd', 'e']);
 });
 
-test('33: A proposer of an older build gets a whole promise as long as that fits into one message.', () => {
-  const replyWith = (values: readonly string[]): Message | undefined => {
-    const acceptor = core(2, [1, 2, 3], { bounds, tail: tailOf(values) });
-    return acceptor.step(from(3, { kind: 'prepare', ballot: ballot(2, 3), from: at(1) })).sendAfterPersist[0]?.message;
-  };
-  expect(replyWith(CHOSEN.slice(0, 4))).toMatchObject({ kind: 'promise', accepted: tailOf(CHOSEN.slice(0, 4)) });
-  expect(replyWith(CHOSEN)).toMatchObject({ kind: 'promisePart', accepted: tailOf(['a', 'b']), more: true });
-});
-
 test('33: A lease that is first seen during a campaign does not withhold the next part of a promise.', () => {
   const acceptor = core(2, [1, 2, 3], { bounds, tail: tailOf(CHOSEN), promised: ballot(2, 3) });
   const ask = (round: number) =>
-    acceptor.step(
-      from(3, { kind: 'prepare', ballot: ballot(round, 3), from: at(3), takesParts: true }, { leaseRuns: true }),
-    );
+    acceptor.step(from(3, { kind: 'prepare', ballot: ballot(round, 3), from: at(3) }, { leaseRuns: true }));
   expect(said(ask(2).sendAfterPersist, 'promisePart')).toMatchObject([{ accepted: tailOf(CHOSEN).slice(2, 4) }]);
   expect(said(ask(3).sendNow, 'nack')).toMatchObject([{ reason: 'lease', promised: NO_BALLOT }]);
 });
@@ -104,7 +93,7 @@ test('33: A campaign in parts survives the higher ballot of a minority, but not 
   script.deliver(({ to }) => to === 3);
   const nack: Message = { kind: 'nack', ballot: script.core(3).promised, promised: ballot(9, 1), reason: 'ballot' };
   expect(script.step(3, from(1, nack)).leadership).toBeNull();
-  expect(script.core(3).campaignsInParts).toBe(true);
+  expect(script.core(3).campaigning).toBe(true);
   expect(script.step(3, from(2, nack)).leadership).toBe('lost');
 });
 

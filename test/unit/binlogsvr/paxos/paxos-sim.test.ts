@@ -50,20 +50,6 @@ describe('random schedules with voters that come and go', () => {
   }
 });
 
-describe('random schedules with nodes of an older build', () => {
-  for (const older of [[1], [1, 2]]) {
-    test(`With ${older.length} of 3 voters older, each instance has one value and the log goes on.`, () => {
-      let parts = 0;
-      for (let seed = 1; seed <= CHANGE_SEEDS; seed += 1) {
-        const world = new PaxosWorld({ seed, nodes: 3, spare: seed % 3, older, steps: 4 * STEPS });
-        world.run();
-        parts += world.parts;
-      }
-      expect(parts).toBeGreaterThan(CHANGE_SEEDS);
-    });
-  }
-});
-
 describe('the checker notices a broken rule', () => {
   const rules: readonly Rule[] = [
     'part-covers-only-itself',

@@ -24,8 +24,6 @@ export type WorldOptions = Readonly<{
    * possible changes.
    */
   spare?: number;
-  /** The nodes that behave like a build from before promises came in parts. */
-  older?: readonly number[];
   steps: number;
 }>;
 
@@ -68,7 +66,6 @@ const TIGHT: PaxosBounds = {
   learnPendingBytes: 60,
   acceptBytes: 40,
   promiseBytes: 50,
-  wholePromiseBytes: 150,
 };
 
 type Write = Readonly<{ records: readonly AcceptorRecord[]; after: readonly Envelope[]; upTo: number }>;
@@ -151,8 +148,6 @@ export class PaxosWorld {
 
   /** Instances that were emitted before the world was healed. */
   emittedUnderFaults = 0;
-  /** The number of parts of promises that were sent. */
-  parts = 0;
   /** The number of changes of the set of voters. */
   get changes(): number {
     return this.#configs.length - 1;
@@ -208,31 +203,16 @@ export class PaxosWorld {
     if (!this.#calm && this.#rng.chance(this.#lossPercent, 100)) return;
     if (!this.#calm && this.#rng.chance(5, 100)) this.#network.push(flying);
     if (this.#cut.has(`${flying.from}>${flying.to}`)) return;
-    const { from } = flying;
-    const message = this.#asHeard(flying);
-    if (message === null) return;
+    const { from, message } = flying;
     const leaseRuns = !this.#calm && this.#rng.chance(3, 100);
     const host = this.#host(flying.to);
     this.#step(host, { kind: 'message', from, message, voter: host.config.voters.includes(from), leaseRuns });
   }
 
-  /** An older build neither sends nor reads `takesParts`, and ignores a part. */
-  #asHeard({ from, to, message }: Flying): Message | null {
-    if (message.kind === 'promisePart' && this.#isOlder(to)) return null;
-    if (message.kind !== 'prepare' || !(this.#isOlder(from) || this.#isOlder(to))) return message;
-    return { kind: 'prepare', ballot: message.ballot, from: message.from };
-  }
-
-  #isOlder(id: NodeId): boolean {
-    return this.#options.older?.includes(id) ?? false;
-  }
-
-  #checkSize(from: NodeId, { to, message }: Envelope): void {
+  #checkSize(from: NodeId, { message }: Envelope): void {
     if (message.kind !== 'promise' && message.kind !== 'promisePart') return;
-    if (message.kind === 'promisePart') this.parts += 1;
-    const { promiseBytes, wholePromiseBytes } = this.#bounds;
-    const fits = bytesOf(message.accepted) <= (this.#isOlder(to) ? wholePromiseBytes : promiseBytes);
-    check(fits || message.accepted.length === 1 || this.#isOlder(from), `node ${from} sends too large a promise`);
+    const fits = bytesOf(message.accepted) <= this.#bounds.promiseBytes;
+    check(fits || message.accepted.length === 1, `node ${from} sends too large a promise`);
   }
 
   #propose(host: Host): string | null {
@@ -413,7 +393,7 @@ export class PaxosWorld {
       noop: NOOP,
       changesVoters: (value) => Buffer.from(value).toString().startsWith(CHANGE),
       random: this.#rng,
-      bounds: this.#isOlder(host.id) ? { ...this.#bounds, wholePromiseBytes: Number.POSITIVE_INFINITY } : this.#bounds,
+      bounds: this.#bounds,
     });
     for (const other of this.#hosts) {
       if (other !== host) this.#step(other, { kind: 'peerUp', peer: host.id });

@@ -29,6 +29,12 @@ describe('messages between peers', () => {
     expect(heard(bytes.subarray(0, 0))).toEqual([]);
   });
 
+  it('a prepare asks for parts, without which release 0.5.0 would send a long tail whole', () => {
+    expect(toWire({ kind: 'prepare', ballot: B1, from: instanceId(1) })).toMatchObject({
+      prepare: { takesParts: true },
+    });
+  });
+
   it('what a newer peer says beyond this version is passed over', () => {
     expect(fromWire({})).toBeNull();
     expect(fromWire({ body: 'later', later: { instance: 1 } } as never)).toBeNull();

@@ -34,7 +34,6 @@ const leaseAge = { epoch: 1, renewal: 2, ageMs: 30, incarnation: 4 };
 export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'prepare', ballot: B1, from: instance },
   { kind: 'promise', ballot: B1, accepted: entries, chosenUpTo, durableSeq: 3, leaseAge },
-  { kind: 'prepare', ballot: B1, from: instance, takesParts: true },
   {
     kind: 'promisePart',
     ballot: B1,
