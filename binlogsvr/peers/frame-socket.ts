@@ -59,8 +59,8 @@ export class RecordReader {
 }
 
 /**
- * One end of a socket that carries frames with their length in front. It behaves like a gRPC call: it emits 'data'
- * for each frame, and 'error' or 'close' at its end. A peer that has sent nothing for two seconds is dropped.
+ * One end of a socket that carries frames with their length in front. It emits 'data' for each frame, and 'error' or
+ * 'close' at its end. A peer that has sent nothing for two seconds is dropped.
  */
 export class FrameSocket extends EventEmitter implements FrameCall {
   readonly #socket: Duplex;

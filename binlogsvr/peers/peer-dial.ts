@@ -1,36 +1,27 @@
-// Connects two peers by a plain socket, or by gRPC if the other one does not accept that.
+// Connects two peers by a plain socket.
 //
 //   the dialler                            the other node
 //   PLAIN_MARK                     ──►     rpc-port.ts tells the socket from gRPC
 //   a handshake, if TLS is on      ◄─►
 //   a length byte and the token    ──►     it checks the token and the certificate
-//                                  ◄──     PLAIN_MARK
+//                                  ◄──     PLAIN_MARK, or else REFUSAL_MARK, a length byte and the reason
 //   frames (frame-socket.ts)       ◄─►
 
 import { promises as dns } from 'node:dns';
 import { once } from 'node:events';
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls, createServer as createTlsServer, TLSSocket } from 'node:tls';
-import { type Client, Metadata } from '@grpc/grpc-js';
+import { Metadata } from '@grpc/grpc-js';
 import type { NodeId } from '../../base/brands.ts';
-import { type NodeAddress, rpcAddress, type Security, type TlsFiles } from '../../base/topology.ts';
-import { serviceClass } from '../../proto/loader.ts';
-import {
-  authMetadata,
-  bearerOf,
-  CHANNEL_OPTIONS,
-  channelCredentials,
-  type IncomingCall,
-  nodeOf,
-  objectionTo,
-  serverIdentityCheck,
-} from '../../proto/rpc-channel.ts';
+import type { NodeAddress, Security, TlsFiles } from '../../base/topology.ts';
+import { bearerOf, type IncomingCall, nodeOf, objectionTo, serverIdentityCheck } from '../../proto/rpc-channel.ts';
 import { certificateFiles } from '../../proto/tls-files.ts';
 import { FrameSocket } from './frame-socket.ts';
-import type { FrameCall, Link } from './peer-stream.ts';
+import type { Link } from './peer-stream.ts';
 
-/** Neither TLS nor HTTP/2 begins with this byte, so an older build closes the connection. */
+/** Neither TLS nor HTTP/2 begins with this byte. */
 export const PLAIN_MARK = 1;
+const REFUSAL_MARK = 0;
 
 /** If a name has further addresses, each gets this long to answer, which covers a round trip between continents. */
 const ADDRESS_MS = 500;
@@ -38,8 +29,6 @@ const ADDRESS_MS = 500;
 export type Endpoint = Pick<NodeAddress, 'host' | 'rpc'>;
 /** A connection from a node that holds the cluster secret. `certified` is the node in its certificate, if it has one. */
 export type Incoming = Link & Readonly<{ from: string; certified: number | null }>;
-
-type ExchangeClient = Client & { exchange(metadata: Metadata): FrameCall & { cancel(): void } };
 
 /** Resolves a name to the same addresses as gRPC does. */
 const lookup: LookupFunction = (host, _options, done) => {
@@ -49,10 +38,7 @@ const lookup: LookupFunction = (host, _options, done) => {
   );
 };
 
-/**
- * Dials `node`, and also returns the IP address that answered. If the peer takes the connection but does not accept the
- * plain socket, it is dialled by gRPC. An older build accepts that, and a newer one then sends its reason for refusing.
- */
+/** Dials `node`, and also returns the IP address that answered. @throws Error with the reason, if the peer refuses */
 export async function dialPeer(
   { host, rpc }: Endpoint,
   node: NodeId,
@@ -71,28 +57,29 @@ export async function dialPeer(
   try {
     await new Promise((resolve) => tcp.write(Uint8Array.of(PLAIN_MARK), resolve));
     const socket = security.tls === null ? tcp : await secureAsClient(tcp, security.tls, node);
-    const token = Buffer.from(bearerOf(security));
-    socket.write(Buffer.concat([Uint8Array.of(token.length), token]));
+    socket.write(withLength(bearerOf(security)));
     if ((await readBytes(socket, 1))[0] === PLAIN_MARK) return { ...linkOf(socket), reached };
-  } catch {
-    // The gRPC call reports the reason.
+    throw new Error(await readText(socket));
+  } catch (error) {
+    tcp.destroy();
+    throw error;
   }
-  tcp.destroy();
-  signal.throwIfAborted();
-  return { ...dialGrpc(reached, node, security), reached };
 }
 
 /** Continues after PLAIN_MARK was read. @throws Error if the dialler is not a node that holds the cluster secret */
 export async function acceptPeer(tcp: Socket, security: Security): Promise<Incoming> {
   const from = `${tcp.remoteAddress}:${tcp.remotePort}`;
   const socket = security.tls === null ? tcp : await secureAsServer(tcp, security.tls);
-  const length = (await readBytes(socket, 1)).readUInt8();
   const metadata = new Metadata();
-  metadata.set('authorization', (await readBytes(socket, Math.max(1, length))).toString());
+  metadata.set('authorization', await readText(socket));
   const context = socket instanceof TLSSocket ? { sslPeerCertificate: socket.getPeerCertificate() } : {};
   const caller: IncomingCall = { metadata, getAuthContext: () => context };
   const objection = objectionTo(caller, security, 'nodes');
-  if (objection !== null) throw objection;
+  if (objection !== null) {
+    const refusal = Buffer.concat([Uint8Array.of(REFUSAL_MARK), withLength(objection.message)]);
+    await new Promise((resolve) => socket.write(refusal, resolve));
+    throw objection;
+  }
   socket.write(Uint8Array.of(PLAIN_MARK));
   return { ...linkOf(socket), from, certified: nodeOf(caller, security) };
 }
@@ -114,11 +101,17 @@ export function readBytes(socket: Socket, count: number): Promise<Buffer> {
 
 const ignore = (): void => {};
 
-const linkOf = (socket: Socket): Link => ({
-  kind: 'socket',
-  call: new FrameSocket(socket),
-  destroy: () => socket.destroy(),
-});
+function withLength(text: string): Buffer {
+  const bytes = Buffer.from(text).subarray(0, 255);
+  return Buffer.concat([Uint8Array.of(bytes.length), bytes]);
+}
+
+async function readText(socket: Socket): Promise<string> {
+  const length = (await readBytes(socket, 1)).readUInt8();
+  return (await readBytes(socket, Math.max(1, length))).toString();
+}
+
+const linkOf = (socket: Socket): Link => ({ call: new FrameSocket(socket), destroy: () => socket.destroy() });
 
 function secureAsClient(tcp: Socket, tls: TlsFiles, node: NodeId): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
@@ -140,16 +133,4 @@ function secureAsServer(tcp: Socket, tls: TlsFiles): Promise<TLSSocket> {
       .emit('connection', tcp);
     tcp.on('close', () => reject(new Error('the connection was closed')));
   });
-}
-
-function dialGrpc(address: Endpoint, node: NodeId, security: Security): Link {
-  const Exchange = serviceClass('Peer');
-  const credentials = channelCredentials(security, node);
-  const client = new Exchange(rpcAddress(address), credentials, CHANNEL_OPTIONS) as unknown as ExchangeClient;
-  const call = client.exchange(authMetadata(security));
-  const destroy = (): void => {
-    call.cancel();
-    client.close();
-  };
-  return { kind: 'gRPC', call, destroy };
 }

@@ -20,17 +20,17 @@ const MESSAGE_OVERHEAD_BYTES = 64;
 /** Queues a microtask more cheaply than queueMicrotask(), which makes an async resource for each. */
 const RESOLVED = Promise.resolve();
 
-/** A FrameSocket, or the part of a bidirectional gRPC stream that is used here. */
+/** The part of a FrameSocket that is used here. */
 export type FrameCall = {
   write(frame: WireFrame, done: (error?: Error | null) => void): boolean;
   end(): void;
   on(event: 'data', listener: (frame: WireFrame) => void): unknown;
-  on(event: 'end' | 'close' | 'cancelled', listener: () => void): unknown;
+  on(event: 'end' | 'close', listener: () => void): unknown;
   on(event: 'error', listener: (error: Error) => void): unknown;
 };
 
 /** A connection to a peer. `destroy` drops it. */
-export type Link = Readonly<{ kind: 'socket' | 'gRPC'; call: FrameCall; destroy: () => void }>;
+export type Link = Readonly<{ call: FrameCall; destroy: () => void }>;
 
 export type StreamEvents = Readonly<{
   onHello: (hello: WireHello) => void;
@@ -46,7 +46,6 @@ type Queued = Readonly<{ message: WireMessage; bytes: number }>;
  * bulk. A lone message is sent as soon as the code that is currently running has finished.
  */
 export class PeerStream {
-  readonly kind: Link['kind'];
   readonly #call: FrameCall;
   readonly #destroy: () => void;
   readonly #events: StreamEvents;
@@ -58,8 +57,7 @@ export class PeerStream {
   #flushing = false;
   #ended = false;
 
-  constructor({ kind, call, destroy }: Link, events: StreamEvents) {
-    this.kind = kind;
+  constructor({ call, destroy }: Link, events: StreamEvents) {
     this.#call = call;
     this.#destroy = destroy;
     this.#events = events;
@@ -71,7 +69,6 @@ export class PeerStream {
     call.on('error', (error) => this.#end(reasonOf(error)));
     call.on('end', () => this.#end('closed by the peer'));
     call.on('close', () => this.#end('closed'));
-    call.on('cancelled', () => this.#end('cancelled by the peer'));
   }
 
   hello(hello: WireHello): void {

@@ -1,18 +1,19 @@
 // The transport between the binlogsvrs of a cluster.
 
-import type { Server, ServiceError } from '@grpc/grpc-js';
+import type { Server, ServerDuplexStream } from '@grpc/grpc-js';
 import { type NodeId, nodeId } from '../../base/brands.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import { serviceClass } from '../../proto/loader.ts';
-import { type IncomingCall, nodeOf, objectionTo } from '../../proto/rpc-channel.ts';
+import { type IncomingCall, objectionTo } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
+import { peerAgeObjection, tooOld } from '../state/log-version.ts';
 import { addressToPlain } from '../state/member-codec.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import { fromWire, helloFromWire, toWire, type WireHello, type WireMessage } from './peer-codec.ts';
+import { fromWire, helloFromWire, toWire, type WireFrame, type WireHello, type WireMessage } from './peer-codec.ts';
 import { dialPeer, type Endpoint, type Incoming } from './peer-dial.ts';
-import { type FrameCall, type Link, PeerStream } from './peer-stream.ts';
+import { type Link, PeerStream } from './peer-stream.ts';
 import {
   type PeerHandler,
   type PeerHello,
@@ -27,8 +28,8 @@ const PROTOCOL = '1';
 /** A dial that has not connected within this time is restarted, because TCP retries an unanswered SYN ever more rarely. */
 const DIAL_MS = 1000;
 /**
- * The time from the connection to the hello. That takes three round trips, or six with an older build, and each can
- * take 400 ms between continents. Every fourth dial also gets this long to connect, in case DNS is slow.
+ * The time from the connection to the hello. That takes three round trips, and each can take 400 ms between
+ * continents. Every fourth dial also gets this long to connect, in case DNS is slow.
  */
 const SLOW_DIAL_MS = 4000;
 const SLOW_DIAL_EVERY = 4;
@@ -64,11 +65,7 @@ export type PeersOptions = Readonly<{
   log: Logger;
 }>;
 
-type ServerCall = FrameCall &
-  IncomingCall & {
-    emit(event: 'error', error: Partial<ServiceError>): boolean;
-    getPeer(): string;
-  };
+type ServerCall = ServerDuplexStream<WireFrame, WireFrame> & IncomingCall;
 
 /** One of the two streams between a pair of nodes. */
 type Side = { stream: PeerStream; hello: PeerHello };
@@ -125,7 +122,7 @@ export class Peers implements PeerTransport {
 
   register(server: Server): void {
     server.addService(serviceClass('Peer').service, {
-      exchange: (call: ServerCall) => this.#onGrpcCall(call),
+      exchange: (call: ServerCall) => this.#refuseGrpcCall(call),
     });
   }
 
@@ -265,7 +262,9 @@ export class Peers implements PeerTransport {
         if (peer.dialling === dialling) dialling.abort(`no answer within ${ms} ms`);
       }, ms).unref();
     const connecting = abortIn(peer.dials % SLOW_DIAL_EVERY === 0 ? SLOW_DIAL_MS : DIAL_MS);
+    let isListening = false;
     const connected = (): void => {
+      isListening = true;
       clearTimeout(connecting);
       abortIn(SLOW_DIAL_MS);
     };
@@ -274,7 +273,9 @@ export class Peers implements PeerTransport {
       (link) => this.#greet(peer, link, dialling),
       (error: unknown) => {
         peer.dialling = null;
-        peer.reason = reasonOf(signal.aborted ? signal.reason : error);
+        // A node of 0.1.0 closes the socket without a word, so its own call has said more.
+        if (!isListening || !peer.reason.startsWith(tooOld(peer.id)))
+          peer.reason = reasonOf(signal.aborted ? signal.reason : error);
         this.#redial(peer);
       },
     );
@@ -316,18 +317,27 @@ export class Peers implements PeerTransport {
     peer.redialMs = Math.min(REDIAL_MS_MAX, peer.redialMs * 2);
   }
 
-  /** Handles an incoming stream, which may come from a peer or from anyone else. */
-  #onGrpcCall(call: ServerCall): void {
+  /**
+   * A call by gRPC only gets the reason for its refusal. Release 0.5.0 asks in this way after its socket has failed, and
+   * 0.1.0 knows no other way.
+   */
+  #refuseGrpcCall(call: ServerCall): void {
+    call.on('error', () => {});
     const objection = objectionTo(call, this.#options.security, 'nodes');
     if (objection !== null) {
       this.#options.log.warn('refused a peer', { peer: call.getPeer(), reason: objection.message });
-      call.on('error', () => {});
       call.emit('error', toServiceError(objection));
       return;
     }
-    const destroy = (): void => void call.emit('error', toServiceError(new PhxError('UNAVAILABLE', 'dropped')));
-    const certified = nodeOf(call, this.#options.security);
-    this.accept({ kind: 'gRPC', call, destroy, from: call.getPeer(), certified });
+    call.once('data', ({ hello }: WireFrame) => {
+      const peer = this.#peers.get(hello?.node as NodeId);
+      const refused = hello ? peerAgeObjection(hello.node, hello.logVersion ?? 0, 0) : null;
+      if (refused !== null && this.#handler !== null) {
+        if (peer !== undefined) this.#refused(peer, refused);
+        call.write({ hello: { ...this.#hello(), refused } });
+      }
+      call.end();
+    });
   }
 
   /** Takes a connection from a node that holds the cluster secret. */
@@ -427,7 +437,7 @@ export class Peers implements PeerTransport {
     if (other !== null && other.hello.incarnation !== hello.incarnation) {
       other.stream.destroy('the peer was restarted');
     }
-    this.#options.log.info('peer connected', { peer: peer.id, side, by: stream.kind, storeId: hello.storeId });
+    this.#options.log.info('peer connected', { peer: peer.id, side, storeId: hello.storeId });
     handler.onPeerUp(hello);
     return true;
   }

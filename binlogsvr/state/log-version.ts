@@ -54,7 +54,7 @@ export const PEER_LOG_VERSION_MIN = 4;
 export const tooOld = (node: number): string => `node ${node} runs a build that is too old`;
 
 /** Returns why a peer that knows log versions up to `known` may not connect to a log of version `reached`, or null. */
-export function peerAgeObjection(node: NodeId, known: number, reached: number): string | null {
+export function peerAgeObjection(node: number, known: number, reached: number): string | null {
   if (known < reached) return `${tooOld(node)} for what the log holds now: install a newer build on that node`;
   if (known >= PEER_LOG_VERSION_MIN) return null;
   return `${tooOld(node)} for an upgrade node by node: upgrade all nodes to 0.5.0 first, or stop all nodes and start them with the new release`;

@@ -1,4 +1,4 @@
-// Three binlogsvrs, with real gRPC and files, that restart with much of the log behind their saved state.
+// Three binlogsvrs, with real sockets and files, that restart with much of the log behind their saved state.
 
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-// Tests which kind of connection two binlogsvrs use, and whom a plain socket admits.
+// Tests whom the socket between two binlogsvrs admits, and what the others are told.
 
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../../base/brands.ts';
-import { type Logger, silentLogger } from '../../../base/ports.ts';
+import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress, Security } from '../../../base/topology.ts';
@@ -17,8 +17,9 @@ import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/peers/peer-dial.ts';
 import { type Authority, createAuthority, issue, loadAuthority, type Request } from '../../../node/pki/authority.ts';
 import { adminRequest, nodeRequest } from '../../../node/pki/certificates.ts';
 import { bearerOf } from '../../../proto/rpc-channel.ts';
-import { inHistory, SECOND_RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { inHistory, RELEASE, SECOND_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
+import { FULL } from '../../support/tier.ts';
 
 const CLUSTER = 'sockets';
 const NO_TLS = { clusterSecret: 'a secret', tls: null };
@@ -26,8 +27,6 @@ const NO_TLS = { clusterSecret: 'a secret', tls: null };
 let dir: string;
 let authority: Authority;
 let nodes: NodeAddress[];
-/** For each node, the kind of each connection that it has logged. */
-let kinds: string[][];
 const running = new Map();
 
 beforeAll(async () => {
@@ -38,7 +37,6 @@ beforeAll(async () => {
 });
 beforeEach(async () => {
   nodes = await rpcNodes(2);
-  kinds = [[], []];
 });
 afterEach(async () => {
   for (const svr of running.values()) await svr.close();
@@ -56,9 +54,6 @@ const asNode = (node: number, issuer = authority) => certified(nodeRequest(CLUST
 
 async function start(node: number, security: Security, { build = startBinlogsvr, dataDir = '' } = {}): Promise<string> {
   const used = dataDir || (await mkdtemp(join(dir, 'node-')));
-  const info: Logger['info'] = (message, fields) => {
-    if (message === 'peer connected') kinds[node - 1]!.push(String(fields?.['by']));
-  };
   const svr = await build({
     cluster: CLUSTER,
     self: nodes[node - 1]!,
@@ -68,7 +63,7 @@ async function start(node: number, security: Security, { build = startBinlogsvr,
     lease: { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 },
     clock: systemClock,
     random: systemRandom,
-    log: { ...silentLogger, info },
+    log: silentLogger,
     configChecksum: Buffer.alloc(32),
     onFatal: (error) => {
       throw error;
@@ -78,8 +73,15 @@ async function start(node: number, security: Security, { build = startBinlogsvr,
   return used;
 }
 
-async function expectConnections(kind: string): Promise<void> {
-  await expect.poll(() => kinds[0]!.slice(-2)).toEqual([kind, kind]);
+async function buildOf(commit: string): Promise<typeof startBinlogsvr> {
+  const folder = await mkdtemp(join(dir, 'release-'));
+  unpackBuild(commit, folder);
+  return (await import(join(folder, 'binlogsvr/binlogsvr.ts'))).startBinlogsvr;
+}
+
+const reasonAt = (node: number): string => running.get(node).replicatedLog.peers()[0].reason;
+
+async function expectConnections(): Promise<void> {
   const { replicatedLog } = running.get(1);
   await expect.poll(() => replicatedLog.quorum && replicatedLog.mayVote).toBe(true);
   await replicatedLog.lead(20_000);
@@ -90,44 +92,53 @@ describe.each([
   ['with TLS', asNode],
   ['without TLS', async () => NO_TLS],
 ])('%s', (_, securityOf) => {
-  test('Two nodes of this build use plain sockets.', async () => {
+  test('Two nodes of this build connect.', async () => {
     for (const node of [1, 2]) await start(node, await securityOf(node));
-    await expectConnections('socket');
+    await expectConnections();
   });
 
   test.skipIf(!inHistory(SECOND_RELEASE))(
     'Version 0.1.0, which knows only gRPC, is told that it is too old, and is admitted once it is upgraded.',
     async () => {
-      const folder = await mkdtemp(join(dir, 'release-'));
-      unpackBuild(SECOND_RELEASE, folder);
-      const { startBinlogsvr: build } = await import(join(folder, 'binlogsvr/binlogsvr.ts'));
+      const build = await buildOf(SECOND_RELEASE);
       await start(1, await securityOf(1));
       const dataDir = await start(2, await securityOf(2), { build });
-      for (const svr of running.values())
-        await expect.poll(() => svr.replicatedLog.peers()[0].reason).toMatch(/node 2 .* too old .* 0\.5\.0 first/);
-      expect(kinds[0]).toEqual([]);
+      for (const node of [1, 2]) await expect.poll(() => reasonAt(node)).toMatch(/node 2 .* too old .* 0\.5\.0 first/);
+      expect(running.get(1).replicatedLog.quorum).toBe(false);
       await running.get(2).close();
       await start(2, await securityOf(2), { dataDir });
-      await expectConnections('socket');
+      await expectConnections();
+    },
+  );
+
+  test.runIf(FULL && inHistory(RELEASE))(
+    'Version 0.5.0 is told of a wrong secret, and connects with the right one.',
+    async () => {
+      const build = await buildOf(RELEASE);
+      await start(1, await securityOf(1));
+      const dataDir = await start(2, { ...(await securityOf(2)), clusterSecret: 'another' }, { build });
+      await expect.poll(() => reasonAt(2)).toContain('secret');
+      await running.get(2).close();
+      await start(2, await securityOf(2), { build, dataDir });
+      await expectConnections();
     },
   );
 });
 
 test('A plain socket needs the secret, and the certificate of a node of this cluster.', async () => {
   await start(1, await asNode(1));
-  const kindFor = async (security: Security, node = 1) => {
+  const dial = async (security: Security, node = 1): Promise<void> => {
     const link = await dialPeer(nodes[0]!, nodeId(node), security, new AbortController().signal);
     link.call.on('error', () => {});
     link.destroy();
-    return link.kind;
   };
   const otherAuthority = await loadAuthority(await createAuthority(CLUSTER, Date.now()), 'other');
-  expect(await kindFor(await asNode(2))).toBe('socket');
-  expect(await kindFor({ ...(await asNode(2)), clusterSecret: 'another' })).toBe('gRPC');
-  expect(await kindFor(await certified(adminRequest(CLUSTER)))).toBe('gRPC');
-  expect(await kindFor(await asNode(2, otherAuthority))).toBe('gRPC');
-  expect(await kindFor(NO_TLS)).toBe('gRPC');
-  expect(await kindFor(await asNode(2), 3), 'the dialler expects node 3 at this address').toBe('gRPC');
+  await dial(await asNode(2));
+  await expect(dial({ ...(await asNode(2)), clusterSecret: 'another' })).rejects.toThrow(/secret/);
+  await expect(dial(await certified(adminRequest(CLUSTER)))).rejects.toThrow(/only nodes may ask/);
+  await expect(dial(await asNode(2, otherAuthority))).rejects.toThrow();
+  await expect(dial(NO_TLS)).rejects.toThrow();
+  await expect(dial(await asNode(2), 3)).rejects.toThrow(/that of node 1, not of node 3/);
 });
 
 test('A dialler with the secret but without a certificate gets no answer.', async () => {

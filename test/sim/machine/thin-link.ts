@@ -33,7 +33,7 @@ export class ThinLink {
       return true;
     };
     this.#stream = new PeerStream(
-      { kind: 'socket', call: { write, end: ignore, on: ignore }, destroy: ignore },
+      { call: { write, end: ignore, on: ignore }, destroy: ignore },
       { onHello: ignore, onMessages: ignore, onEnd: ignore },
     );
   }
