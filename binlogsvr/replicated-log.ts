@@ -608,9 +608,6 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         for (const entry of message.entries) this.#leases.accepting(entry.value);
         this.#campaigner.heardAccept(message.ballot);
         break;
-      case 'learned':
-        this.retention.repairs.learned(from, storeId, message.entries);
-        break;
       case 'nack':
         this.#campaigner.refused(message.reason);
         break;

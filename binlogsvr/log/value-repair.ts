@@ -5,7 +5,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Conditions } from '../conditions.ts';
 import type { Voting } from '../members/voting.ts';
-import { CHOSEN_BALLOT, type Entry, type Holding, type ValueBytes } from '../paxos/types.ts';
+import { CHOSEN_BALLOT, type Holding, type ValueBytes } from '../paxos/types.ts';
 import type { PeerMessage, Recall, Recalled } from '../peers/peer-transport.ts';
 import { firstRetained, type LogStore, type Remains } from '../store/store-port.ts';
 import type { AppliedLog } from './applied-log.ts';
@@ -40,7 +40,6 @@ class PendingRepair {
   own: Remains | null = null;
   readonly heard = new Map<NodeId, Heard>();
   askedAt = Number.NEGATIVE_INFINITY;
-  rounds = 0;
   waitsFor = 'its peers';
   state: 'wanted' | 'storing' | 'done' = 'wanted';
 
@@ -90,14 +89,6 @@ export class ValueRepair {
     else this.#heard(message.instance, { node: from, storeId, holding: message.holding });
   }
 
-  /** Handles chosen values from a peer, which may run a release that does not understand `recall`. */
-  learned(from: NodeId, storeId: string, entries: readonly Entry[]): void {
-    if (this.#wanted.size === 0) return;
-    for (const { instance, value } of entries) {
-      this.#heard(instance, { node: from, storeId, holding: { kind: 'chosen', value } });
-    }
-  }
-
   peerUp(): void {
     for (const wanted of this.#wanted.values()) this.#ask(wanted);
   }
@@ -130,14 +121,9 @@ export class ValueRepair {
 
   #ask(wanted: PendingRepair): void {
     if (wanted.state !== 'wanted') return;
-    const { instance, heard } = wanted;
+    const { instance } = wanted;
     wanted.askedAt = this.#p.clock.now();
-    wanted.rounds += 1;
-    for (const peer of this.#p.peersUp()) {
-      this.#p.send(peer, { kind: 'recall', instance });
-      // A peer on an older release does not understand `recall`, but it may know the value to be chosen.
-      if (wanted.rounds > 1 && !heard.has(peer)) this.#p.send(peer, { kind: 'learn', from: instance });
-    }
+    for (const peer of this.#p.peersUp()) this.#p.send(peer, { kind: 'recall', instance });
   }
 
   #heard(instance: InstanceId, heard: Heard): void {

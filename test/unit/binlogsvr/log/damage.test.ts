@@ -73,13 +73,6 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     expect(repaired(world, at)).toBe(true);
   });
 
-  test('when a peer of an older version asks, which cannot help with the repair', async () => {
-    const { world, at } = await damaged();
-    world.tamper = (_from, _to, message) => (message.kind === 'recall' ? null : message);
-    expect(await world.done(world.at(2).readLog(instanceId(at), 100))).toHaveLength(1);
-    expect(repaired(world, at)).toBe(true);
-  });
-
   test('without a peer that has it, nothing is served, and the status says why; with one it comes back by itself', async () => {
     const { world, at } = await damaged();
     world.kill(1);
