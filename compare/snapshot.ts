@@ -19,8 +19,6 @@ const POLL_MS = { master: 1, replica: 20 } as const;
 export type Holds = Readonly<{
   reader: Pick<NodeReader, 'node' | 'executed' | 'snapshot'>;
   client: Pick<AdminClient, 'hold' | 'endHold'>;
-  /** Its build cannot move a hold, so commits wait while its hold is placed. */
-  isOlder?: boolean;
 }>;
 
 /** Each node ends its hold by itself after this time, whatever becomes of the caller. */
@@ -85,20 +83,18 @@ export async function takeSnapshots(
     ids.delete(node);
     if (!(await client.endHold({ id }, CALL_MS)).held) throw busy('the hold ended before the snapshot was taken');
   };
-  const [older, newer] = [replicas.filter(({ isOlder }) => isOlder), replicas.filter(({ isOlder }) => !isOlder)];
   try {
-    await onEach(newer, (node) => holdAt(node, { index: 0, appendSeq: 0 }));
+    await onEach(replicas, (node) => holdAt(node, { index: 0, appendSeq: 0 }));
     const began = clock.now();
     const place = await master.client.hold({ what: 'appends', ms: masterMs }, CALL_MS);
     ids.set(master, place.id);
     if (place.epoch !== epoch) throw new PhxError('BUSY', `hold node ${master.reader.node}: the master has changed`);
     const gtids = GtidSet.parse(place.gtidSet);
-    await onEach(older, (node) => holdAt(node, place));
     // mysqld commits in groups. One that has missed the last append waits for the hold itself, so waiting on is useless.
     await snapshotAt(master, gtids, clock.now() + masterMs / 4);
     const masterHeldMs = clock.now() - began;
     await onEach(replicas, async (node) => {
-      if (!node.isOlder) await holdAt(node, place);
+      await holdAt(node, place);
       await snapshotAt(node, gtids, began + replicaMs);
     });
     return { gtids, masterHeldMs, missed };
@@ -113,8 +109,6 @@ export type Limits = HoldLimits &
     chunkMs: number;
     /** A node that is down, behind or hard to hold is waited for this long. Then the others are compared without it. */
     patienceMs: number;
-    /** Whether nodes of an older build take part. Only an administrator may hold them. */
-    withOlderBuilds: boolean;
     /** Only a command may set it. Such sessions count against max_connections, and could keep the agent and sync out. */
     triesAdminPort?: boolean;
   }>;
@@ -125,7 +119,6 @@ export const COMMAND_LIMITS: Limits = {
   replicaMs: 12_000,
   chunkMs: 3_600_000,
   patienceMs: 60_000,
-  withOlderBuilds: true,
   triesAdminPort: true,
 };
 

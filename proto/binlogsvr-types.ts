@@ -218,7 +218,6 @@ export type View = Message<
   | 'skipped'
   | 'logVersion'
   | 'source'
-  | 'differing'
   | 'allProxiesDrain'
   | 'spreadMark'
   | 'fullDisks'

@@ -1632,10 +1632,6 @@ export interface View {
    */
   'source': (string);
   /**
-   * The nodes whose data is known to differ from the master's.
-   */
-  'differing': (number)[];
-  /**
    * The repair that this node's agent is to begin.
    */
   'repair': (RepairOrder | null);

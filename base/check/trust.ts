@@ -91,10 +91,9 @@ export function referenceOf(findings: readonly Finding[], master: number): numbe
 export const suspicionOf = (suspects: readonly Suspect[], node: number): string =>
   suspects.find((each) => each.node === node)?.why ?? '';
 
-type TrustView = Readonly<{ node: number; trust?: Trust | null; differing?: readonly number[] }>;
+type TrustView = Readonly<{ node: number; trust?: Trust | null }>;
 
-/** Returns why the node that sent this view is suspect, or ''. An older build says only whether it differs. */
-export function ownSuspicion({ node, trust, differing }: TrustView): string {
-  if (trust) return suspicionOf(trust.suspects, node);
-  return differing?.includes(node) ? "its data differs from the master's" : '';
+/** Returns why the node that sent this view is suspect, or ''. */
+export function ownSuspicion({ node, trust }: TrustView): string {
+  return suspicionOf(trust?.suspects ?? [], node);
 }

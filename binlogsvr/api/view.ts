@@ -17,7 +17,7 @@ import type {
   XaView,
 } from '../../proto/binlogsvr-types.ts';
 import { isSameData } from '../../proto/view-progress.ts';
-import { differingNodes, loggedCheck } from '../state/check-rule.ts';
+import { loggedCheck } from '../state/check-rule.ts';
 import { memberStatus } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { knowsAllXa } from '../state/unresolved-xa.ts';
@@ -95,7 +95,6 @@ export function buildView(facts: ViewFacts): View {
     source: state.source,
     sites: state.history.id === '' ? null : { id: state.history.id, ...state.sites },
     logVersion: state.logVersion,
-    differing: differingNodes(state),
     trust: facts.trust ?? null,
     faults: faultsOf(state, facts.node),
     history: facts.history ?? null,

@@ -1,6 +1,6 @@
 /** The apply rule for the state of the background check, and what elections read from it. */
 import * as z from 'zod';
-import { ASPECTS, type CheckState, checkStateOf, differingFrom } from '../../base/check/check-state.ts';
+import { ASPECTS, type CheckState, checkStateOf } from '../../base/check/check-state.ts';
 import { type ReplicatedState, refuse, type Verdict } from './state-types.ts';
 import type { CheckValue } from './values.ts';
 
@@ -66,7 +66,3 @@ export function loggedCheck({ check }: Pick<ReplicatedState, 'check'>): CheckSta
   parsed.set(check, state);
   return state;
 }
-
-/** The nodes whose data is known to differ from the master's, or from the last master's while there is none. */
-export const differingNodes = (state: Pick<ReplicatedState, 'check' | 'master'>): readonly number[] =>
-  differingFrom(loggedCheck(state).findings, state.master);

@@ -123,11 +123,7 @@ async function asked(
     if (error instanceof PhxError && error.retryable) {
       return { accepted: false, code: error.code, reason: reasonOf(error), ask: 0 };
     }
-    if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
-    // A real refusal is an outcome and not an error, so the node does not know this kind of change.
-    throw new PhxError(error.code, `${error.message} (node ${target} runs an older build)`, {
-      hint: `Upgrade node ${target} first.`,
-    });
+    throw error;
   }
 }
 

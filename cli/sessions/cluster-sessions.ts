@@ -1,11 +1,9 @@
 // Joins the process lists of all mysqlds with what the proxies of all nodes know about their clients.
 
-import { PhxError } from '../../base/errors.ts';
 import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import { countOf } from '../../base/text/wording.ts';
 import type { Answered } from '../../node/status/node-clients.ts';
 import type { AdminClient, MysqlSession } from '../../proto/binlogsvr-types.ts';
-import { isUnimplemented } from '../../proto/rpc-errors.ts';
 
 /** One session on one mysqld, as `phxsql sessions --json` prints it. What is unknown or absent is null. */
 export type ClusterSession = Readonly<{
@@ -92,7 +90,7 @@ export async function listClusterSessions(nodes: SessionSources): Promise<Sessio
 
 /** Lists the sessions that the proxies know, without what only the mysqlds know. */
 export async function askProxies(nodes: SessionSources): Promise<SessionList> {
-  const answers = await nodes.each((client) => client.proxySessions({}, nodes.timeoutMs).catch(explainOldRelease));
+  const answers = await nodes.each((client) => client.proxySessions({}, nodes.timeoutMs));
   const sessions: ClusterSession[] = [];
   const missing = failuresIn(answers, 'proxy');
   for (const { node, value } of answers.filter((answer) => 'value' in answer)) {
@@ -109,9 +107,7 @@ export async function askProxies(nodes: SessionSources): Promise<SessionList> {
 
 async function askMysqlds(nodes: SessionSources, isWanted: (node: number) => boolean): Promise<SessionList> {
   const answers = await nodes.each(async (client, { id }) => {
-    const listed = isWanted(id)
-      ? (await client.processList({}, nodes.timeoutMs).catch(explainOldRelease)).sessions
-      : [];
+    const listed = isWanted(id) ? (await client.processList({}, nodes.timeoutMs)).sessions : [];
     return listed.map((session) => fromProcessList(id, session));
   });
   return {
@@ -134,11 +130,6 @@ function fromProcessList(node: number, session: MysqlSession): ClusterSession {
     state: session.state || null,
     statement: session.statement || null,
   };
-}
-
-function explainOldRelease(error: unknown): never {
-  if (!(error instanceof PhxError && isUnimplemented(error))) throw error;
-  throw new PhxError('UNAVAILABLE', 'the node runs an older release, which cannot list them');
 }
 
 function failuresIn(answers: readonly Answered<unknown>[], part: Missing['part']): Missing[] {

@@ -2,7 +2,6 @@
 
 import { nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { electableIn } from '../../proto/view-members.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { say } from '../output.ts';
@@ -11,8 +10,6 @@ import { warmPool } from './warm-pool.ts';
 
 const ASK_MS_MAX = 5_000;
 const WARM_MS_MAX = 600_000;
-/** The master's procedure is that of an older release. */
-const ER_SP_CASE_NOT_FOUND = 1339;
 
 /**
  * Warms node `to`, or the best successor if that is 0, and returns the node that should take over.
@@ -46,8 +43,7 @@ export async function warmSuccessor(cluster: ClusterClient, to: number): Promise
     using into = await openPoolSession(successor, cluster.source.security, WARM_MS_MAX + ASK_MS_MAX);
     await warmPool(from.query, into.query, WARM_MS_MAX, say);
   } catch (error) {
-    const reason = sqlErrno(error) === ER_SP_CASE_NOT_FOUND ? 'the master runs an older release' : reasonOf(error);
-    throw new PhxError('MEMBER_REFUSED', `Cannot warm node ${successor.id}: ${reason}.`, {
+    throw new PhxError('MEMBER_REFUSED', `Cannot warm node ${successor.id}: ${reasonOf(error)}.`, {
       hint: 'Without --warm, the switchover goes ahead with the buffer pool as it is.',
     });
   }

@@ -92,7 +92,7 @@ export class Readers implements AsyncDisposable {
         const reply = replies.get(node.id) ?? { error: 'not asked' };
         const fault = 'error' in reply ? `does not answer (${failureOf(reply).words})` : this.#faultOf(reply.status);
         if (fault !== '') return faults.set(node.id, fault);
-        return this.#connect(node, !statuses.get(node.id)?.check).then(
+        return this.#connect(node).then(
           () => faults.set(node.id, ''),
           (error: unknown) => {
             if (node.id === master) throw error;
@@ -186,14 +186,13 @@ export class Readers implements AsyncDisposable {
   }
 
   /** The reason why a node cannot be compared now, or '' if it can. */
-  #faultOf({ view: { agent, agentAlive }, lagMs, check }: NodeStatus): string {
-    if (!check && !this.#limits().withOlderBuilds) return 'runs an older build';
+  #faultOf({ view: { agent, agentAlive }, lagMs }: NodeStatus): string {
     const serves = agent !== null && agentAlive && (agent.servingReads || agent.servingWrites);
     if (!serves) return `does not serve (${agent?.role ?? 'no agent'})`;
     return lagMs > LAG_MS_MAX ? `is ${Math.round(lagMs)} ms behind` : '';
   }
 
-  async #connect(node: NodeAddress, isOlder: boolean): Promise<void> {
+  async #connect(node: NodeAddress): Promise<void> {
     const { chunkMs, triesAdminPort = false } = this.#limits();
     const session = this.#sessions.get(node.id);
     if (session?.reader.isOpen && session.chunkMs === chunkMs) return;
@@ -204,7 +203,7 @@ export class Readers implements AsyncDisposable {
       chunkMs,
       triesAdminPort,
     });
-    this.#sessions.set(node.id, { reader, client: this.#clientOf(node), isOlder, chunkMs });
+    this.#sessions.set(node.id, { reader, client: this.#clientOf(node), chunkMs });
   }
 
   async #disconnect(node: number): Promise<void> {

@@ -35,7 +35,6 @@ export async function runCheck(
   await using readers = new Readers(options, collector, clock, () => ({
     ...limits,
     chunkMs: config.snapshotMsMax,
-    withOlderBuilds: false,
   }));
   // A replica that is about to become master should not go on reading for us.
   signal.addEventListener('abort', () => void readers.close(), { once: true });

@@ -40,7 +40,7 @@ export type SwitchoverResult = Readonly<{
   tookMs: number;
   /** The steps as both nodes report them, or null if neither has yet. */
   timeline: LastFailover | null;
-  /** Null if it did not get as far as ending sessions, or if the master runs an older release. */
+  /** Null if it did not get as far as ending sessions. */
   drain: DrainResult | null;
   /** The nodes whose mysqld was killed or has crashed meanwhile. It is absent if there are none. */
   killed?: readonly number[];
@@ -125,7 +125,6 @@ export async function requestSwitchover(
   const now = { to: outcome.master, epoch: outcome.epoch };
   drain = outcome.drain ?? null;
   for (const line of endedLines(drain)) progress(line);
-  if (outcome.accepted && drain === null) progress('The former master runs an older release, which does not drain.');
   if (!outcome.accepted) return await end('refused', outcome.reason, now);
   progress(`Node ${outcome.master} is elected, and is opening for writes.`);
   // The time in which the master let its sessions go does not count.

@@ -93,12 +93,6 @@ class SettingsClient {
       const target = members.find(({ address }) => address.id === proposer?.node);
       if (target === undefined)
         return { ...notYet('a majority of the voters is not reachable'), limitMs: NO_MAJORITY_MS };
-      if (!target.status?.settings) {
-        throw new PhxError(
-          'MEMBER_REFUSED',
-          `Node ${target.address.id} runs an older release. Upgrade all nodes first.`,
-        );
-      }
       version = change.version + 1;
       return { node: target.address, call: (client) => client.changeSettings(change, CALL_MS) };
     }, this.#timeoutMs);

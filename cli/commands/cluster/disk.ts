@@ -29,7 +29,7 @@ export async function showDisks(cluster: ClusterClient, flags: DiskOptions, free
   await using clients = await cluster.members(ASK_MS);
   const answers = await clients.each(async (client) => {
     // A node that is down must not get the long time limit.
-    if (!(await client.status(clients.timeoutMs)).space) throw new Error('it is starting, or runs an older release');
+    if (!(await client.status(clients.timeoutMs)).space) throw new Error('it is starting');
     const before = await client.disks({ free: false }, WORK_MS_MAX);
     const after = free ? await client.disks({ free }, WORK_MS_MAX) : before;
     return { ...after, ...(free ? { freedBytes: Math.max(0, ownBytes(before) - ownBytes(after)) } : {}) };

@@ -8,7 +8,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { sharingWarnings } from '../../../node/status/backup-status.ts';
 import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 
-/** A node of an older release never reports a visit. After this time, only `status` warns. */
+/** After this time without a visit, only `status` warns. */
 const VISITS_MS_MAX = 20_000;
 const POLL_MS = 200;
 

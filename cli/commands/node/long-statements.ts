@@ -67,9 +67,7 @@ export async function confirmLongStatements(
   const list = (): Promise<BusySessionsReply> =>
     cluster.unlessInterrupted(() =>
       client.busySessions({}, ASK_MS_MAX).catch((error: unknown) => {
-        say(
-          `warning: Node ${master} did not list its long statements. It may run an older release (${reasonOf(error)}).`,
-        );
+        say(`warning: Node ${master} did not list its long statements (${reasonOf(error)}).`);
         return { sessions: [], drainMs: 0 };
       }),
     );

@@ -205,8 +205,6 @@ async function cloneOn(cluster: ClusterClient, node: number, from: number): Prom
     const { nodes, replies } = await cluster.ask(ASK_MS);
     const reply = replies.get(node as NodeId) ?? { error: 'it is no longer a member' };
     const status: NodeStatus | null = 'status' in reply ? reply.status : null;
-    if (status !== null && !status.check)
-      throw fail('it runs an older build, so use `phxsql node restart --new-data` on its host');
     const agent = status?.view.agentAlive ? status.view.agent : null;
     const { cloneId = 0, donor = 0, refusal = '', waitsFor = '', orderId: takenId = 0 } = agent?.reclone ?? {};
     if (agent !== null) cloneBefore ??= cloneId;

@@ -107,11 +107,11 @@ statement-aware port may have a session on the master and one on a replica. The 
 Statements are shortened, and shown without their strings and comments, which may hold passwords.
 
 The column "tied to the master" appears if a client of the statement-aware port sends no reads to replicas, or would be
-closed at a change of master. It says why. Nodes of release 0.4.0 do not report that.
+closed at a change of master. It says why.
 
 The JSON has "sessions" (node, id, client, via, user, host, database, transactionMs, command, seconds, state, statement,
 readsOnMaster, endsWithMaster) and "missing" (node, part, reason). What is unknown is null there, and ? in the table.
-Exit status: 0, or 1 if the list is incomplete, because a node does not answer or runs an older release.
+Exit status: 0, or 1 if the list is incomplete, because a node does not answer.
 
 Examples:
   phxsql sessions --active

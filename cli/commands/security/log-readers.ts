@@ -58,7 +58,6 @@ export class LogReaders {
         disconnected += (await client.disconnectConsumer({ user }, CALL_MS)).dumps;
       } catch (error) {
         if (!(error instanceof PhxError)) throw error;
-        // A node of an older release does not know the call, but it admits no CDC account either.
         if (consumers.some((each) => each.node === node.id && each.user === user)) unreachable.push(node.id);
       }
     }

@@ -48,7 +48,7 @@ function requireStoppedAt(gtids: GtidSet, { source, following, logged }: Standby
   if (stoppedAt === '' || logged.contains(stoppedAt)) {
     throw refusal(
       "the standby's master names no transaction at which it has stopped",
-      '`phxsql status` shows its state. A master of release 0.2.0 or earlier must be upgraded first.',
+      '`phxsql status` shows its state.',
     );
   }
   if (gtids.count() !== 1 || !gtids.contains(stoppedAt)) {

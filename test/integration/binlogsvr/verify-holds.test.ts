@@ -150,7 +150,7 @@ test('all nodes take their snapshots at the same log position while clients writ
   for (const address of addresses) await start(address);
   await elect();
   const work = [write(nodes[0] as Node), follow(nodes[1] as Node), follow(nodes[2] as Node)];
-  const [master, ...replicas] = [held(0), held(1), { ...held(2), isOlder: true }];
+  const [master, ...replicas] = [held(0), held(1), held(2)];
   let taken = 0;
   for (let i = 0; taken < SNAPSHOTS && i < 10 * SNAPSHOTS; i += 1) {
     for (const { mysql } of nodes) mysql.seen.length = 0;

@@ -1,6 +1,7 @@
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { planCluster } from '../../../cli/local/cluster-dir.ts';
+import { encodeTrouble, otherTroubles } from '../../../mysqld/troubles.ts';
 import { failedReply, type Reply } from '../../../node/status/reply.ts';
 import { mergeStatus } from '../../../node/status/status.ts';
 import type { AgentReport, NodeStatus, PurgeStatus, View } from '../../../proto/binlogsvr-types.ts';
@@ -18,8 +19,11 @@ export function failedCall(message: string): Reply {
 
 export const DOWN: Reply = { error: 'no answer' };
 
-const agentOf = (more: Partial<AgentReport>): AgentReport =>
-  replicaReport({ gtidExecuted: 'u:1-9', epoch: 4, ...more });
+/** An agent sends each of its warnings as a trouble too. */
+function agentOf(more: Partial<AgentReport>): AgentReport {
+  const list = otherTroubles(more.warnings).map((trouble) => encodeTrouble(trouble, 1));
+  return replicaReport({ gtidExecuted: 'u:1-9', epoch: 4, troubles: { list }, ...more });
+}
 
 export function up(
   node: number,

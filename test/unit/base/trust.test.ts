@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ownSuspicion, type TrustFacts, trustOf } from '../../../base/check/trust.ts';
+import { type TrustFacts, trustOf } from '../../../base/check/trust.ts';
 import { withClone, withMismatch } from '../../../node/check/findings.ts';
 import { findingOf } from '../../support/fakes/check-states.ts';
 
@@ -56,10 +56,6 @@ test('a master that cannot read a table is suspect, and is not known to differ',
 test('objects that a newer MySQL cannot read count only while some node can read them', () => {
   const reports = (...nodes: number[]) => [1, 2, 3].map((node) => ({ node, unreadable: nodes.includes(node) }));
   expect([suspects({ reports: reports(2) }), suspects({ reports: reports(1, 2, 3) })]).toEqual([[2], []]);
-});
-
-test('the view of an older build says whether it differs', () => {
-  expect([2, 3].map((node) => ownSuspicion({ node, trust: null, differing: [2] }) !== '')).toEqual([true, false]);
 });
 
 test('a node that may hold unlogged writes is suspect once another is master, and delays no failover', () => {

@@ -1,10 +1,12 @@
 /** The state of the background check in the log, on three replicated logs with a virtual clock. */
+
 import { readFileSync } from 'node:fs';
 import { describe, expect, test, vi } from 'vitest';
 import { instanceId } from '../../../base/brands.ts';
+import { differingFrom } from '../../../base/check/check-state.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { CheckKeeper } from '../../../binlogsvr/check-keeper.ts';
-import { CHECK_CHARS_MAX, differingNodes, loggedCheck } from '../../../binlogsvr/state/check-rule.ts';
+import { CHECK_CHARS_MAX, loggedCheck } from '../../../binlogsvr/state/check-rule.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state/state-machine.ts';
 import { decodeValue, encodeValue } from '../../../binlogsvr/state/value-codec.ts';
 import { replicaReport } from '../../support/fakes/agent-report.ts';
@@ -44,7 +46,7 @@ describe('the state of the check', () => {
       last: { rows: 1500 },
       findings: [{ name: 'orders' }],
     });
-    expect(differingNodes(read)).toEqual([2]);
+    expect(differingFrom(loggedCheck(read).findings, read.master)).toEqual([2]);
     expect(apply(state, instanceId(2), value)).toMatchObject({
       applied: { code: 'NOT_SUCCESSOR' },
       state: { check: state.check },

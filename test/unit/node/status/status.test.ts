@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
-import { ONE_WORKER_TEXT } from '../../../../base/text/applier-text.ts';
 import { findingsText } from '../../../../cli/commands/observe/doctor.ts';
 import { resultText } from '../../../../cli/commands/observe/verify.ts';
 import { warning } from '../../../../cli/doctor/finding.ts';
 import { entryText } from '../../../../cli/event-text.ts';
 import { plain } from '../../../../cli/output.ts';
 import { isReady, statusLine, statusText } from '../../../../cli/status-text.ts';
+import { encodeTrouble } from '../../../../mysqld/troubles.ts';
 import { NO_PIDS } from '../../../../node/pids/pids-file.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
@@ -286,11 +286,12 @@ describe('the text of status', () => {
 
   it('does not blame a long transaction for the lag of an applier whose workers have deadlocked', () => {
     const master = up(1, { leaseRemainingMs: 2500, leader: true }, MASTER);
-    const textWith = (...warnings: string[]) =>
-      statusText(merge(master, up(2, {}, { warnings }, { lagMs: 20_000 }), up(3)));
+    const textWith = (...list: ReturnType<typeof encodeTrouble>[]) =>
+      statusText(merge(master, up(2, {}, { troubles: { list } }, { lagMs: 20_000 }), up(3)));
+    const oneWorker = encodeTrouble({ kind: 'oneWorker', facts: {} }, 2);
     expect(textWith()).toContain('long transaction');
-    expect(textWith(ONE_WORKER_TEXT)).not.toContain('long transaction');
-    expect(textWith(ONE_WORKER_TEXT)).toContain('one worker after deadlocks');
+    expect(textWith(oneWorker)).not.toContain('long transaction');
+    expect(textWith(oneWorker)).toContain('one worker after deadlocks');
   });
 
   it('says how soon another node could be master, and what endangers that', () => {

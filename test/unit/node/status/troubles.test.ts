@@ -42,22 +42,16 @@ describe('a master that holds its lease', () => {
   });
 });
 
-describe('nodes of other releases', () => {
-  it('show a lease in doubt and a stopped applier alike, with or without a list', () => {
-    const applierError = { gtid: '', errno: 1032, table: '', event: '', message: '' };
-    const shown = (ofMaster: Partial<AgentReport>, ofReplica: Partial<AgentReport>) =>
-      problems(
-        master({}, { reason: 'master; binlogsvr does not answer', ...ofMaster }),
-        up(2, {}, { reason: 'follows node 1, the master', servingReads: false, applierError, ...ofReplica }),
-        up(3),
-      );
-    const lease = sent({ kind: 'lease', facts: { why: 'binlogsvr does not answer' } });
-    expect(shown({}, {})).toEqual(shown(lease, sent({ kind: 'follows', facts: {} })));
-    expect(shown({}, {}).join('\n')).toMatch(
-      /stopped with error 1032.*Node 1: binlogsvr does not answer\. If this lasts, read `phxsql logs --node 1 --dir d`/s,
-    );
-  });
+it('A lease in doubt and a stopped applier are both shown.', () => {
+  const applierError = { gtid: '', errno: 1032, table: '', event: '', message: '' };
+  const lease = sent({ kind: 'lease', facts: { why: 'binlogsvr does not answer' } });
+  const stopped = { servingReads: false, applierError, ...sent({ kind: 'follows', facts: {} }) };
+  expect(problems(master({}, lease), up(2, {}, stopped), up(3)).join('\n')).toMatch(
+    /stopped with error 1032.*Node 1: binlogsvr does not answer\. If this lasts, read `phxsql logs --node 1 --dir d`/s,
+  );
+});
 
+describe('nodes of a later release', () => {
   it('have an unknown kind shown in their own words, unless it is only a note', () => {
     const list = ['has a new trouble', ''].map((text) => ({ kind: 'new', factsJson: '{}', text }));
     expect(problems(master(), up(2, {}, { troubles: { list } }), up(3))).toEqual(['Node 2 has a new trouble.']);
