@@ -33,11 +33,7 @@ import { memoryBytesOf, serverSettingsOf } from './server-schema.ts';
  * One node's configuration, checked, with defaults filled in and paths absolute. It is frozen. The supervisor sends it to
  * components that may be of a later release, so fields may be added but not renamed.
  */
-export type NodeConfig = Readonly<
-  Omit<ReturnType<typeof configOf>, AddedLater> & Partial<Pick<ReturnType<typeof configOf>, AddedLater>>
->;
-/** A supervisor of an older release does not send these. */
-type AddedLater = 'check' | 'memoryBytes' | 'checksUpgrade' | 'cpuPriority';
+export type NodeConfig = Readonly<ReturnType<typeof configOf>>;
 export type ProxyConfig = NodeConfig['proxy'];
 
 export type JoinConfig = Readonly<{ kind: MemberKind; election: ElectionRule }>;

@@ -71,7 +71,7 @@ export async function requireSafeUpgrade(
   if (old === null || compareSeries(seriesOf(version), old) <= 0) return;
   const passed = passedFileOf(dataDir);
   const hasPassed = existsSync(passed) && readFileSync(passed, 'utf8') === version;
-  if (hasPassed || config.checksUpgrade === false || existsSync(unwanted)) return;
+  if (hasPassed || !config.checksUpgrade || existsSync(unwanted)) return;
 
   log.event('mysqld', 'trying the upgrade of MySQL on a copy of the definitions', { from: old, to: version });
   const { unreadableAfterUpgrade } = await import('../../mysqld/host/offline/upgrade-trial.ts');

@@ -164,7 +164,7 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
     waitForStore: true,
     lost: readLostVoters(dataDir),
     history: { ...(await readDataFacts(dataDir, adopted)), wasInCluster, lookAt: lookerOf(config) },
-    repairsItself: () => live.now.check?.repair === 'auto',
+    repairsItself: () => live.now.check.repair === 'auto',
     tools,
     clients: mysqldClients(
       live,

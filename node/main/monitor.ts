@@ -5,7 +5,6 @@ import { isLoopback, type NodeAddress, rpcAddress } from '../../base/topology.ts
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { certificateFiles, mysqlCertificateFiles } from '../../proto/tls-files.ts';
-import type { CheckConfig } from '../config/check-schema.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { parseSecret, readSecret } from '../config/secret-file.ts';
 import { version } from '../entry.ts';
@@ -75,7 +74,7 @@ export async function runMonitor(): Promise<void> {
   const check = new CheckRunner({
     self: config.node,
     security,
-    config: live.part((now) => now.check as CheckConfig),
+    config: live.part((now) => now.check),
     collector,
     save: (epoch, json, timeoutMs) => own.keepCheck(epoch, json, timeoutMs),
     awaitNews: (request, signal) => own.awaitProofNews(request, CHECK_CALL_MS, signal),
@@ -89,12 +88,12 @@ export async function runMonitor(): Promise<void> {
     log,
   });
   process.on('message', (message: ToMonitor) => {
-    if (message.kind === 'view' && config.check !== undefined) check.seen(message.view);
+    if (message.kind === 'view') check.seen(message.view);
   });
   const admin = { ...source, security: config.adminSecurity, self: config.node };
   const serve = async (): Promise<HttpServer> => {
     const token = tokenIn(http.tokenFile, 'token_file', log);
-    const readTokenFile = http.readTokenFile ?? null; // A supervisor of an older release does not send this field.
+    const { readTokenFile } = http;
     const readToken =
       readTokenFile === null
         ? derivedReadToken(security.clusterSecret)

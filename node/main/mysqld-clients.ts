@@ -1,6 +1,5 @@
 // Tells binlogsvr who the clients of the node's mysqld are, for the drain of a switchover.
 
-import { DEFAULT_DRAIN_MS } from '../../base/timing.ts';
 import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import type { Clients } from '../../binlogsvr/drain/drainer.ts';
 import { MysqldSessions } from '../../mysql/mysqld-sessions.ts';
@@ -28,8 +27,7 @@ export function mysqldClients(
     return reply.sessions.filter(({ server }) => server === self).map((each) => [each.connectionId, each.client]);
   };
   return {
-    // A supervisor of an older release, which may start this process during an upgrade, does not know the setting.
-    drainMs: () => live.now.proxy.drainMs ?? DEFAULT_DRAIN_MS,
+    drainMs: () => live.now.proxy.drainMs,
     sessions: () => sessions.list(),
     count: () => sessions.count(),
     rowsChanged: () => sessions.rowsChanged(),

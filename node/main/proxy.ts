@@ -52,7 +52,7 @@ export async function runProxy(): Promise<void> {
       limits: live.part(({ split, proxy }) => ({ ...DEFAULT_SPLIT_LIMITS, ...split.limits, ...proxy.limits })),
       settings: relay.settings,
       masterStandsIn: config.proxy.readOnlyFallback !== 'refuse',
-      // A supervisor of an older release, which may start this worker during an upgrade, does not know the setting.
+      // A supervisor of 0.5.0, which may start this worker during an upgrade, does not know the setting.
       passThroughFrom: config.proxy.passThroughFrom ?? [],
     },
     ownLogin: relay,

@@ -149,7 +149,7 @@ export class RunningNode {
     });
     log.event('node', 'node starts', { node: config.node, cluster: config.cluster, dataDir: config.dataDir });
     supervisor.start();
-    const { cpuPriority = 'auto' } = config;
+    const { cpuPriority } = config;
     if (cpuPriority !== 'off') {
       this.#priorityWatch = watchPriorities(
         new Priorities(cpuPriority),

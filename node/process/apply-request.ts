@@ -6,7 +6,7 @@ import { writeAtomically } from '../../base/system/durable-file.ts';
 import { ENTRY, version } from '../entry.ts';
 import { identify, type ProcessId } from '../pids/processes.ts';
 
-/** This signal kills a supervisor of 0.2.0 or earlier, so it is sent only to one for which `readApplyState` answers. */
+/** This signal kills a supervisor that does not listen for it, so it is sent only to one for which `readApplyState` answers. */
 export const APPLY_SIGNAL = 'SIGUSR2';
 
 /** `mysqld` includes the agent, and `node` is every process but the supervisor. A witness may need `nothing`. */

@@ -166,12 +166,9 @@ export class Child {
     });
   }
 
-  /**
-   * Sends a periodic message, which takes the next liveness check along and so saves the child a wake-up. After an
-   * unanswered check the next one goes by itself, because a child of an older release answers only those.
-   */
+  /** Sends a periodic message, which takes the next liveness check along and so saves the child a wake-up. */
   sendWithCheck(message: Readonly<Record<string, unknown>>): void {
-    if (this.#wasAsked || this.#liveness !== HEARD) {
+    if (this.#wasAsked) {
       this.send(message);
       return;
     }

@@ -57,11 +57,11 @@ export type ProxyView = Readonly<{
   replicas: readonly ReplicaBackend[];
   /** Replicas that have been unhealthy for a while. Read-only sessions on them must end. */
   lostReplicas: readonly LostReplica[];
-  /** The last known lag of each node, healthy or not. It is absent in the views of an older supervisor. */
+  /** The last known lag of each node, healthy or not. It is absent in NO_VIEW. */
   lags?: readonly ReportedLag[];
   /**
    * The log has accepted at least this many appends, so a statement that is sent now can only be in a later one. It is
-   * absent in the views of an older supervisor, which cannot search the log.
+   * absent in NO_VIEW.
    */
   appends?: number;
   /** The distance between the connection ids that clients get on one mysqld (connection-ids.ts). */

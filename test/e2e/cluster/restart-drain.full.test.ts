@@ -113,7 +113,7 @@ describe.runIf(FULL)('a restart with clients', () => {
     expect(after.proxy).not.toEqual(pids.proxy);
   });
 
-  test('config apply replaces a supervisor that takes no requests, as those of 0.2.0', async () => {
+  test('config apply replaces a supervisor that takes no requests', async () => {
     const { id, pids } = await aReplica();
     rmSync(join(cluster.nodeDir(id), 'run', 'apply.json'));
     await apply(id);

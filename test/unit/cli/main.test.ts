@@ -96,37 +96,6 @@ describe('phxsql', () => {
     expect(spawnSync(process.execPath, ['--input-type=module', '-e', parent], options).stderr).toBe('true\nfalse\n');
   });
 
-  it.each([
-    { isSent: true, outcome: 'given' },
-    { isSent: false, outcome: 'read' },
-  ])(
-    'a component that loads slowly reads the file only if no configuration is sent (%o)',
-    async ({ isSent, outcome }) => {
-      const slowProxy = `
-      import { applyConfig } from '../config/live-config.ts';
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100);
-      export const runProxy = () => void process.on('message', (config) => {
-        applyConfig(config);
-        setTimeout(() => process.send('given'), 200);
-      });`;
-      const hooks = `
-      import { registerHooks } from 'node:module';
-      registerHooks({ load(url, context, next) {
-        if (url.endsWith('/node/config/config.ts')) process.send('read');
-        if (!url.endsWith('/node/main/proxy.ts')) return next(url, context);
-        return { format: 'module', source: ${JSON.stringify(slowProxy)}, shortCircuit: true };
-      } });`;
-      const execArgv = ['--import', `data:text/javascript,${encodeURIComponent(hooks)}`];
-      const node = fork(ENTRY, ['internal', 'proxy', '--config', 'node.toml'], { execArgv, stdio: 'ignore' });
-      try {
-        if (isSent) node.send({});
-        expect((await once(node, 'message'))[0]).toBe(outcome);
-      } finally {
-        node.kill('SIGKILL');
-      }
-    },
-  );
-
   it('creates files that no other user can read', async () => {
     const node = fork(ENTRY, ['internal', 'monitor'], { stdio: 'ignore' });
     try {

@@ -10,7 +10,6 @@ import { ENTRY } from '../../../../node/entry.ts';
 import { processesWithConfig } from '../../../../node/pids/processes.ts';
 import { DirLock } from '../../../../node/process/dir-lock.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
-import { freePort } from '../../../support/mysqld.ts';
 import { Arena, exitOf, until } from '../../node/process/fake/events.ts';
 
 it('a node that somebody has just started is not started again, though it has no lock yet', async () => {
@@ -56,25 +55,6 @@ it('a node with send_proxy_protocol does not start if its MySQL takes no PROXY h
   expect(status).toBe(1);
   expect(stderr).toMatch(/send_proxy_protocol: this MySQL server takes no PROXY headers: .*Ver \d/);
   expect(existsSync(join(dataDir, 'mysql'))).toBe(false);
-});
-
-it('a component reads the configuration file itself if a supervisor of an older build sends it none', async () => {
-  await using arena = new Arena();
-  const http = await freePort();
-  const { file } = configIn(arena, `http = ${http}\n`);
-  const monitor = fork(ENTRY, ['internal', 'monitor', '--config', file], {
-    stdio: ['ignore', 'pipe', 'ignore', 'ipc'],
-  });
-  try {
-    let said = '';
-    monitor.stdout?.on('data', (chunk) => {
-      said += chunk;
-    });
-    await until(() => said.includes('monitor listens'));
-    expect(said).toContain(`"http":${http}`);
-  } finally {
-    monitor.kill('SIGKILL');
-  }
 });
 
 it('a node with HTTP turned off still runs its hooks', async () => {

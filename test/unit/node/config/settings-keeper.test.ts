@@ -29,7 +29,7 @@ const sqlError = (errno: number): Error => Object.assign(new Error(`error ${errn
 const ABORTED = { pid: 1, code: 1, signal: null };
 
 function newAgent(mysqld: UserSettings, isRunning = false, mysqlVersion = '8.4.2'): SettingsKeeper {
-  if (!isRunning) config = { mysqld, clusterWide: { version: 0, mysqld: {}, failures: [] } };
+  if (!isRunning) config = { memoryBytes: null, mysqld, clusterWide: { version: 0, mysqld: {}, failures: [] } };
   return new SettingsKeeper({
     dataDir,
     isRunning,
@@ -190,7 +190,7 @@ describe('an unsafe value that an earlier release accepted', () => {
 
   it('is reset in a mysqld that runs with it', async () => {
     servedWith(unsafe);
-    config = { mysqld: unsafe, clusterWide: { version: 0, mysqld: {}, failures: [] } };
+    config = { memoryBytes: null, mysqld: unsafe, clusterWide: { version: 0, mysqld: {}, failures: [] } };
     await newAgent(unsafe, true).poll(true);
     expect(statements).toEqual(['innodb_flush_log_at_timeout = DEFAULT']);
   });

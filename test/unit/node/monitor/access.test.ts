@@ -52,7 +52,9 @@ async function startMonitor(edit: (toml: string) => string) {
     .replace('http = 18080', `http = ${port}`)
     .replace('rpc = 17000', `rpc = ${rpc}`);
   writeFileSync(file, toml);
-  monitors.push(fork(ENTRY, ['internal', 'monitor', '--config', file], { stdio: 'ignore' }));
+  const monitor = fork(ENTRY, ['internal', 'monitor', '--config', file], { stdio: 'ignore' });
+  monitor.send({ kind: 'config', config: readNodeConfig(file) });
+  monitors.push(monitor);
   const ask = (scheme: 'http' | 'https', path: string, authorization = '', method = 'GET'): Promise<Response> =>
     new Promise((resolve, reject) => {
       const ca = readFileSync(inNode('ca.pem'));

@@ -70,13 +70,10 @@ it('a mysqld that could not be started for lack of memory is reported as ended, 
   await mysqld.kill();
 });
 
-it.each([
-  ['takes the liveness checks with other messages', 'm.kind === "alive" || m.asksIfAlive', 1],
-  ['is of an older release gets separate checks too', 'm.kind === "alive"', 6],
-])('a process that %s, and is killed within 7 s of freezing', async (_, isCheck, separateChecks) => {
+it('a process takes the liveness checks with other messages, and is killed within 7 s of freezing', async () => {
   using at = arrange('x.log', 0);
   const script = `process.on('message', (m) => {
-    if (${isCheck}) process.send({ kind: 'alive' });
+    if (m.kind === "alive" || m.asksIfAlive) process.send({ kind: 'alive' });
     process.send({ got: m.kind });
   })`;
   const got: string[] = [];
@@ -101,7 +98,7 @@ it.each([
     child.send({ kind: `mark ${i}` });
     await until(() => got.includes(`mark ${i}`));
   }
-  expect(got.filter((kind) => kind === 'alive')).toHaveLength(separateChecks);
+  expect(got).not.toContain('alive');
   process.kill(child.pid as number, 'SIGSTOP');
   for (let i = 0; i < 5; i += 1) await second();
   expect(logged).toEqual([]);
