@@ -20,7 +20,7 @@ export type SettingsReport = Readonly<{
   /** Settings that MySQL reads only when it starts. */
   pendingRestart: readonly string[];
   failures: readonly Readonly<{ name: string; reason: string }>[];
-  /** The settings that the node's environment overrides, which is no failure. Earlier releases omit this. */
+  /** The settings that the node's environment overrides, which is no failure. */
   overridden?: readonly Readonly<{ name: string; reason: string }>[];
   /** Why mysqld does not start with the configured settings, while it runs with the last good ones. Else ''. */
   rollback: string;

@@ -63,7 +63,7 @@ export type MemberStatus = Readonly<{
   storeId: string;
   kind: MemberKind;
   election: ElectionRule;
-  /** A node in maintenance still votes, but is not elected and serves no reads. Older builds omit this.  */
+  /** A node in maintenance still votes, but is not elected and serves no reads. */
   maintenance?: boolean;
   /** '' = as configured. */
   host: string;
@@ -419,7 +419,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
    */
   transfer(epoch: number, to: number, timeoutMs: number): Promise<Outcome>;
   barrier(timeoutMs: number): Promise<View>;
-  /** Returns the `gtidSet` of `barrier` at a fraction of its cost. A node of release 0.1.0 answers UNAVAILABLE. */
+  /** Returns the `gtidSet` of `barrier` at a fraction of its cost. */
   logPosition(timeoutMs: number): Promise<string>;
   /** See binlogsvr/api/last-commits.ts. @throws PhxError BUSY while the epoch is open */
   lastCommits(request: LastCommitsRequest, timeoutMs: number): Promise<LastCommitsReply>;
@@ -441,7 +441,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
   subscribe(signal: AbortSignal, proxiesOf?: number): AsyncIterable<View>;
   /** A subscriber that has named its node in `proxiesOf` answers each phase of a drain with this. */
   drained(report: Drained, timeoutMs: number): Promise<void>;
-  /** Returns the state of each of these sessions of the node's MySQL. Older releases answer UNAVAILABLE. */
+  /** Returns the state of each of these sessions of the node's MySQL. */
   sessionStates(ids: readonly number[], timeoutMs: number): Promise<readonly TransactionState[]>;
   lease(timeoutMs: number, proxiesOf?: number): Promise<LeaseReply>;
   status(timeoutMs: number): Promise<NodeStatus>;

@@ -62,7 +62,7 @@ export interface AgentReport {
    */
   'turns': (Turn)[];
   /**
-   * The version of this node's mysqld. Older builds omit this.
+   * The version of this node's mysqld.
    */
   'mysqlVersion': (string);
   /**
@@ -164,7 +164,7 @@ export interface AgentReport {
    */
   'gaveUp': (string);
   /**
-   * What is wrong on this node, as values. Release 0.4.0 omits this, and has only `reason` and `warnings`.
+   * What is wrong on this node, as values.
    */
   'troubles': (Troubles | null);
   /**
@@ -243,7 +243,7 @@ export interface BusySession {
   'statement': (string);
   'statementMs': (number);
   /**
-   * How many rows its transaction has changed. Only a BusySessionsReply has this, and older builds omit it.
+   * How many rows its transaction has changed. Only a BusySessionsReply has this.
    */
   'rowsChanged'?: (number);
   '_rowsChanged'?: "rowsChanged";
@@ -533,7 +533,6 @@ export interface Following {
   'stoppedAt': (string);
   /**
    * How far the standby may be behind. Unlike `lag_ms`, it grows while the source is silent or the channel has stopped.
-   * It is 0 from older builds.
    */
   'behindMs': (number);
   /**
@@ -901,11 +900,11 @@ export interface NodeStatus {
   'preparedXa': (PreparedXaStatus)[];
   'preparedXaMore': (number);
   /**
-   * The node's wall-clock time when it answered. Older builds omit this.
+   * The node's wall-clock time when it answered.
    */
   'wallMs': (number);
   /**
-   * The hex digest of the running settings that all nodes must agree on. Older builds omit this.
+   * The hex digest of the running settings that all nodes must agree on.
    */
   'configChecksum': (string);
   /**
@@ -930,23 +929,20 @@ export interface NodeStatus {
    */
   'wantedVoters': (number);
   /**
-   * The node's address in its own configuration. Older builds omit this.
+   * The node's address in its own configuration.
    */
   'address': (OwnAddress | null);
   /**
    * The background tasks that keep failing, in any process of the node.
    */
   'failingTasks': (FailingTask)[];
-  /**
-   * Older builds omit this.
-   */
   'space': (DiskReport | null);
   /**
    * The Unix time in seconds of the log's newest transaction, or 0 if that is not known.
    */
   'lastCommitAt': (number);
   /**
-   * The node's data_dir. Older builds omit this.
+   * The node's data_dir.
    */
   'directory': (Directory | null);
   /**
@@ -1044,7 +1040,7 @@ export interface OwnAddress {
   'mysql': (number);
   'http': (number);
   /**
-   * The log does not hold this port. It is 0 if the node has none, or runs an older release.
+   * The log does not hold this port. It is 0 if the node has none.
    */
   'split': (number);
 }
@@ -1072,7 +1068,7 @@ export interface Peer {
   'chosenIndex': (number);
   'reason': (string);
   /**
-   * It is 0 while the peer is not connected, and from older builds.
+   * It is 0 while the peer is not connected.
    */
   'roundTripMs': (number);
 }
@@ -1204,7 +1200,7 @@ export interface RecloneReport {
   'donor': (number);
   /**
    * 'operator' while the node keeps its data because the nodes that it could copy are known to differ from it, and
-   * 'donor' while a re-clone has begun and waits for its next attempt. It is '' otherwise, and older builds omit it.
+   * 'donor' while a re-clone has begun and waits for its next attempt. It is '' otherwise.
    */
   'waitsFor': (string);
 }
@@ -1385,7 +1381,7 @@ export interface SwitchoverOutcome {
   'master': (number);
   'epoch': (number);
   /**
-   * Absent if the master's sessions were left alone. Older builds omit this.
+   * Absent if the master's sessions were left alone.
    */
   'drain': (DrainResult | null);
 }
@@ -1434,15 +1430,15 @@ export interface SyncStatus {
    */
   'delayMs': (number);
   /**
-   * The total time that the acknowledged transactions waited for their acks. Older builds omit this.
+   * The total time that the acknowledged transactions waited for their acks.
    */
   'ackedMs': (number);
   /**
-   * It grows while an event of many MiB arrives, of which nothing can be appended yet. Older builds omit this.
+   * It grows while an event of many MiB arrives, of which nothing can be appended yet.
    */
   'largeEventSteps': (number);
   /**
-   * The log already had an append of `epoch` when sync began its present stream. Older builds omit this.
+   * The log already had an append of `epoch` when sync began its present stream.
    */
   'continuesEpoch': (boolean);
   /**
@@ -1608,12 +1604,9 @@ export interface View {
   'members': (MemberStatus)[];
   'configVersion': (number);
   /**
-   * The GTIDs that this node's log cannot serve: the baseline's and the purged ones. Older builds omit this.
+   * The GTIDs that this node's log cannot serve: the baseline's and the purged ones.
    */
   'purged': (string);
-  /**
-   * Older builds omit this.
-   */
   'xa': (Xa | null);
   /**
    * The scheduler events that are disabled according to the log, as `schema`.`event` with the event in lower case.
@@ -1624,7 +1617,7 @@ export interface View {
    */
   'skipped': (string);
   /**
-   * The version that the log has reached. Older builds omit this.
+   * The version that the log has reached.
    */
   'logVersion': (number);
   /**
@@ -1639,9 +1632,6 @@ export interface View {
    * Absent unless an operator has paused automatic failover.
    */
   'pause': (Pause | null);
-  /**
-   * Older builds omit this.
-   */
   'trust': (Trust | null);
   /**
    * Where the nodes have differed, as far as a backup is concerned.
@@ -1656,7 +1646,7 @@ export interface View {
    */
   'drain': (Drain | null);
   /**
-   * During a drain: the proxies of every connected node take part in it. Those of an older release do not.
+   * During a drain: the proxies of every connected node take part in it.
    */
   'allProxiesDrain': (boolean);
   /**
@@ -1664,7 +1654,7 @@ export interface View {
    */
   'progress': (Progress | null);
   /**
-   * It is present if the node may be further behind the cluster than `lag_ms` says. Older builds omit it.
+   * It is present if the node may be further behind the cluster than `lag_ms` says.
    */
   'staleness': (Staleness | null);
   /**
@@ -1673,16 +1663,13 @@ export interface View {
   'spreadMark': (number);
   /**
    * A master with many sessions has this before a drain. The proxies take their idle sessions off it and off its
-   * successor, and answer as in a drain. Older builds ignore it.
+   * successor, and answer as in a drain.
    */
   'drainNotice': (Drain | null);
   /**
    * Only the master has this. It should refuse writes, because the disks of these nodes are nearly full.
    */
   'fullDisks': (number)[];
-  /**
-   * Older builds omit this.
-   */
   'history': (HistoryView | null);
   /**
    * Absent before log version 4.

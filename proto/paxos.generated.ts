@@ -124,7 +124,7 @@ export interface Hello {
    */
   'founded': (boolean);
   /**
-   * The newest log version that the sender knows (binlogsvr/state/log-version.ts). It is 0 from older builds.
+   * The newest log version that the sender knows (binlogsvr/state/log-version.ts).
    */
   'logVersion': (number);
   /**
@@ -132,11 +132,11 @@ export interface Hello {
    */
   'members': (Founder)[];
   /**
-   * The sender's address in its own configuration. Older builds omit it.
+   * The sender's address in its own configuration.
    */
   'address': (Address | null);
   /**
-   * The history of the sender's log, and that of its data while a new store is behind it. Older builds omit these four.
+   * The history of the sender's log, and that of its data while a new store is behind it.
    */
   'lineages': (Lineage)[];
   'extent': (Extent | null);

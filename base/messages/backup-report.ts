@@ -14,7 +14,7 @@ export type BackupReport = Readonly<{
   listed: boolean;
   /** The wall-clock time at which the newest complete backup was finished, or null if there is none. */
   lastBackupAtMs: number | null;
-  /** The newest backup's version of MySQL. It is absent if there is no backup, and in the reports of older builds. */
+  /** The newest backup's version of MySQL. It is absent if there is no backup. */
   lastBackupMysql?: string | undefined;
   /** The time between two scheduled backups, or null without a schedule. */
   backupEveryMs: number | null;

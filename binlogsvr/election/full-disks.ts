@@ -29,7 +29,7 @@ export class FullDisks {
   /** The nodes because of whose disks this master should refuse writes. */
   blocking = NONE;
   readonly #port: FullDisksPort;
-  /** A node that has said nothing, such as a witness or an older release, counts as having room. */
+  /** A node that has said nothing, such as a witness, counts as having room. */
   readonly #rooms = new Map<number, Room>();
   #leaveAt: number | null = null;
   #pauseMs = PAUSE_MS.first;

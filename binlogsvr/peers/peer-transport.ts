@@ -35,7 +35,7 @@ export type SnapshotAsk = Readonly<{ kind: 'snapshotAsk'; index: InstanceId; crc
 /**
  * Reports about once a second how much of the log the sender still needs. `executed` is the position up to which its
  * MySQL has the log durably, or null if it needs none of the log. `serial` numbers the reports of the process
- * `incarnation`. Both are 0 from older builds. `holds` is what the sender's consumers need (hold-keeper.ts).
+ * `incarnation`. `holds` is what the sender's consumers need (hold-keeper.ts).
  */
 export type Needs = Readonly<{
   kind: 'needs';
@@ -131,7 +131,7 @@ export type PeerHello = Readonly<{
    * incarnation may arrive in any order.
    */
   incarnation: number;
-  /** Which process wrote which records of the store. Older builds omit it. */
+  /** Which process wrote which records of the store. */
   lives?: readonly Incarnation[];
   /** The number of the highest acceptor record on disk. */
   durableSeq: number;
@@ -140,21 +140,20 @@ export type PeerHello = Readonly<{
   empty: boolean;
   /** The list of acceptors that this node bound itself to during the bootstrap. It is empty if the node is unbound. */
   founders: readonly Member[];
-  /** True if every initial member is known to have bound itself to that same list. Older builds omit it. */
+  /** True if every initial member is known to have bound itself to that same list. */
   founded?: boolean;
-  /** The members and their stores according to the sender's log. It is absent without a log, and from older builds. */
+  /** The members and their stores according to the sender's log. It is absent without a log. */
   members?: readonly Member[];
   /** Keeps a restarted node from waiting again for a lease that has expired in the meantime. */
   leaseAge: LeaseAge | null;
-  /** Older builds omit this. */
   runs?: Software;
   /** The newest log version that the sender knows (log-version.ts). If absent, it is 0. */
   logVersion?: number;
   /** The sender's peer address, if it is not a member and wants to join. */
   joins?: PeerAddress;
-  /** The sender's address in its own configuration. Older builds omit it. */
+  /** The sender's address in its own configuration. */
   address?: PeerAddress;
-  /** The sender's Standing has these lineages. Older builds omit this and `extent`. */
+  /** The sender's Standing has these lineages. */
   lineages?: readonly Lineage[];
   extent?: Extent;
   /** The sender runs at another address than its log has for it, so it may be a copy. */

@@ -506,7 +506,7 @@ export function stateToJson(state: ReplicatedState): string {
   return `${json}}`;
 }
 
-/** Returns undefined for a default value, so that a state without newer fields is written as older builds wrote it. */
+/** Returns undefined for a default value, which the saved form leaves out. */
 function toSave(
   state: ReplicatedState,
   key: keyof ReplicatedState,

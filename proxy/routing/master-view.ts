@@ -153,7 +153,7 @@ function learnMembers(known: ClusterKnown, { members, configVersion = 0 }: View)
   return { ...known, configVersion, nodes: [...nodes, ...stays] };
 }
 
-/** A node needs some seconds to notice that it is cut off, and an older build never does. So the nodes are compared. */
+/** A node needs some seconds to notice that it is cut off, so the nodes are compared. */
 function measureBehind(nodes: readonly NodeKnown[], at: MonoMs): readonly NodeKnown[] {
   let furthest = 0;
   for (const node of nodes) furthest = Math.max(furthest, node.view?.appendSeq ?? 0);
