@@ -2,16 +2,12 @@
 
 import type { TransactionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { Work } from '../routing/open-work.ts';
-import { KnownExchanges } from './known-exchanges.ts';
 import type { PacketTracker } from './packet-tracker.ts';
 
 /** Some commands get no answer, such as COM_STMT_CLOSE. After this time mysqld is taken to have read them. */
 const UNANSWERED_MS = 100;
 /** mysql2 decompresses in the background, and drops an answer if the connection closes before it has finished. */
 const DECOMPRESS_MS = 250;
-/** After a known exchange, mysqld is asked all the same if the client is silent for this long. */
-const SILENT_MS = 20;
 /** mysqld still shows a statement for a moment after its answer. The pause before the next question doubles. */
 const ASK_AGAIN_MS_MIN = 1;
 const ASK_AGAIN_MS_MAX = 100;
@@ -31,8 +27,8 @@ export type GateOptions = Readonly<{
   clock: Clock;
   /** Returns what mysqld says about the session at some moment after the call. It never rejects. */
   ask: () => Promise<TransactionState>;
-  /** Answers much sooner than `ask`, but its null proves nothing. It never rejects. */
-  askQuickly: () => Promise<Work | null>;
+  /** Answers much sooner than `ask`, but its false proves nothing. It never rejects. */
+  askQuickly: () => Promise<boolean>;
   /** Says whether a drain has to wait for the session. */
   setBusy: (isBusy: boolean) => void;
 }>;
@@ -49,8 +45,7 @@ export type GateOptions = Readonly<{
  * If the packets show no open work and mysqld cannot tell, the session is held until it ends with its server. It then
  * begins nothing new, and passes no lock on to a waiter.
  *
- * Once mysqld has called the session open, a later answer is first followed by the quick question whether it still is,
- * or by none if the exchange is known (known-exchanges.ts). So a long transaction keeps most of its speed.
+ * Once mysqld has called the session open, a later answer is first followed by the quick question whether it still is.
  */
 export class Gate {
   readonly #session: GatedSession;
@@ -63,9 +58,8 @@ export class Gate {
   /** Counts the chunks that were passed, because each one outdates a question that is under way. */
   #chunks = 0;
   #wasOpen = false;
-  readonly #exchanges = new KnownExchanges();
-  /** What takes the place of the full question after the last answer. */
-  #shortcut: 'quick question' | 'known exchange' | null = null;
+  /** The quick question takes the place of the full one after the last answer. */
+  #asksQuickly = false;
   #answeredAt = 0;
   #isAsking = false;
   #mayPass = false;
@@ -95,13 +89,12 @@ export class Gate {
   }
 
   /** Called after bytes of mysqld were passed to the client. */
-  answered(bytes: number): void {
+  answered(): void {
     this.#answeredAt = this.#options.clock.now();
     this.#askAgainMs = ASK_AGAIN_MS_MIN;
     this.#outdate();
-    const isKnown = this.#exchanges.answered(bytes) && this.#session.tracker.opaque;
-    if (this.#wasOpen && !this.#isOverdue) this.#shortcut = isKnown ? 'known exchange' : 'quick question';
-    this.#mayPass = this.#shortcut === 'known exchange';
+    this.#asksQuickly = this.#wasOpen && !this.#isOverdue;
+    this.#mayPass = false;
     this.poll();
   }
 
@@ -157,10 +150,10 @@ export class Gate {
 
   #ask(): void {
     if (this.#isAsking) return;
-    const { clock, ask } = this.#options;
-    if (this.#shortcut === 'quick question') {
-      this.#shortcut = null;
-      void this.#await(this.#askQuickly());
+    const { clock, ask, askQuickly } = this.#options;
+    if (this.#asksQuickly) {
+      this.#asksQuickly = false;
+      void this.#await(askQuickly().then((isOpen) => (isOpen ? 'open' : null)));
       return;
     }
     const waitMs = this.#quietAt() - clock.now();
@@ -169,13 +162,6 @@ export class Gate {
       return;
     }
     void this.#await(ask());
-  }
-
-  async #askQuickly(): Promise<'open' | null> {
-    const chunks = this.#chunks;
-    const work = await this.#options.askQuickly();
-    if (chunks === this.#chunks) this.#exchanges.learn(work?.transaction ?? 0);
-    return work === null ? null : 'open';
   }
 
   async #await(answer: Promise<TransactionState | null>): Promise<void> {
@@ -194,8 +180,7 @@ export class Gate {
     if (tracker.state === 'idle') return 0;
     if (this.isHolding) return 0; // A client that sends more is not waiting for an answer.
     if (!tracker.answered) return sentAt() + UNANSWERED_MS;
-    if (tracker.compressed) return Math.max(sentAt(), this.#answeredAt) + DECOMPRESS_MS;
-    return this.#shortcut === 'known exchange' ? this.#answeredAt + SILENT_MS : 0;
+    return tracker.compressed ? Math.max(sentAt(), this.#answeredAt) + DECOMPRESS_MS : 0;
   }
 
   #askLater(): void {
@@ -205,15 +190,12 @@ export class Gate {
 
   #release(): void {
     this.#outdate();
-    for (const bytes of this.#held.splice(0)) {
-      this.#exchanges.sent(bytes.length);
-      this.#session.pass(bytes);
-    }
+    for (const bytes of this.#held.splice(0)) this.#session.pass(bytes);
   }
 
   #outdate(): void {
     this.#chunks += 1;
     this.#reported = null;
-    this.#shortcut = null;
+    this.#asksQuickly = false;
   }
 }

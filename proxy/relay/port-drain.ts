@@ -58,7 +58,7 @@ export class PortDrain {
       return async () => {
         const isIdle = (await state) === 'idle' && connection.looksIdleSince(idleSince);
         if (!isIdle || !samePhase(this.#view.drainNotice, notice)) return;
-        const options = { clock: this.#clock, ask: () => state, askQuickly: async () => null, setBusy: () => {} };
+        const options = { clock: this.#clock, ask: () => state, askQuickly: async () => false, setBusy: () => {} };
         connection.closeBetweenTransactions(switchingOver(notice), false, options);
         closed += 1;
         if (closed % BATCH_MAX === 0) await this.#untilEnded(node, session.connectionId);
@@ -97,7 +97,8 @@ export class PortDrain {
       connection.closeBetweenTransactions(reason, isOverdue, {
         clock: this.#clock,
         ask: async () => (session === null ? 'unknown' : this.#states.of(node, session.connectionId)),
-        askQuickly: async () => (session && target ? this.#states.openWork.of(target, session.connectionId) : null),
+        askQuickly: async () =>
+          session && target ? this.#states.openWork.isOpen(target, session.connectionId) : false,
         setBusy: (isBusy) => (guarded ? this.#onMaster : this.#onReplicas).set(connection, isBusy),
       });
     }

@@ -217,7 +217,7 @@ export class Splice implements WireOwner, ReadHolder {
     if (written === 'queued')
       this.#server.pause(); // `onDrained` resumes it.
     else if (written === 'failed') this.#options.over();
-    this.#gate?.answered(bytes.length);
+    this.#gate?.answered();
   }
 
   /** Releases what a majority has confirmed, or ends the session if the epoch is over. */

@@ -12,10 +12,7 @@ const CONNECTED_MS = 1500;
 /** Runs a query as the proxy's own account. Resolves with null if the server does not allow it. */
 export type OwnQuery = (target: Backend, sql: string) => Promise<readonly (readonly (string | null)[])[] | null>;
 
-/** `transaction` tells one transaction of the session from the next. It is 0 if the session only holds locks. */
-export type Work = Readonly<{ transaction: number }>;
-
-type Asker = Readonly<{ id: number; resolve: (work: Work | null) => void }>;
+type Asker = Readonly<{ id: number; resolve: (isOpen: boolean) => void }>;
 
 /** `waiting` is set while a query runs. Those who ask meanwhile share the next one. */
 type Server = { waiting: Asker[] | null; connectedUntil: number; pausedUntil: number };
@@ -36,19 +33,19 @@ export class OpenWork {
   }
 
   /**
-   * Returns the work that the session has at some moment after the call, or null if it has none or mysqld cannot be asked
-   * now. Nobody waits for a login. It never rejects.
+   * Returns true if the session has open work at some moment after the call, and false if it has none or mysqld cannot be
+   * asked now. Nobody waits for a login. It never rejects.
    */
-  async of(target: Backend, id: number): Promise<Work | null> {
+  async isOpen(target: Backend, id: number): Promise<boolean> {
     const now = this.#clock.now();
     const server = this.#servers.get(target.node) ?? { waiting: null, connectedUntil: 0, pausedUntil: 0 };
     this.#servers.set(target.node, server);
-    if (now < server.pausedUntil) return null;
-    const { promise, resolve } = Promise.withResolvers<Work | null>();
+    if (now < server.pausedUntil) return false;
+    const { promise, resolve } = Promise.withResolvers<boolean>();
     const isConnected = now < server.connectedUntil;
     if (server.waiting === null) void this.#askInTurn(target, server, [{ id, resolve }]);
     else if (isConnected) server.waiting.push({ id, resolve });
-    return isConnected ? await promise : null;
+    return isConnected && (await promise);
   }
 
   async #askInTurn(target: Backend, server: Server, waiting: Asker[]): Promise<void> {
@@ -61,7 +58,7 @@ export class OpenWork {
       if (rows === null) server.pausedUntil = this.#clock.now() + PAUSE_MS;
       else server.connectedUntil = this.#clock.now() + CONNECTED_MS;
       const answers = rows?.[0]?.[0]?.split(',') ?? [];
-      for (const [i, { resolve }] of askers.entries()) resolve(answers[i] ? { transaction: Number(answers[i]) } : null);
+      for (const [i, { resolve }] of askers.entries()) resolve(Boolean(answers[i]));
     }
     server.waiting = null;
   }

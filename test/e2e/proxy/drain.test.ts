@@ -168,16 +168,13 @@ describe.each([
     expect(await rows()).toBe(inserts);
   });
 
-  it('begins at most one more transaction after such a COMMIT', async () => {
+  it('begins no further transaction after such a COMMIT', async () => {
     const connection = await dial(options);
     await connection.query('BEGIN');
     drain();
     await insertUntilQuick(connection);
     for (const sql of ['DO 1+1', 'COMMIT']) await connection.query(sql);
-    const transact = async (): Promise<void> => {
-      for (const sql of ['BEGIN', 'DO 1+1', 'COMMIT']) await connection.query(sql);
-    };
-    await expect(transact().then(transact)).rejects.toThrow();
+    await expect(connection.query('BEGIN')).rejects.toThrow();
     await drained();
   });
 
