@@ -42,7 +42,7 @@ describe('a later state', () => {
 it('a node that finds an invariant broken stops, even if its caller catches the error', async () => {
   const world = await World.start();
   const node = world.at(2);
-  const prepare = { kind: 'prepare', ballot: (2 ** 40) as Ballot, from: instanceId(1), takesParts: true } as const;
+  const prepare = { kind: 'prepare', ballot: (2 ** 40) as Ballot, from: instanceId(1) } as const;
   const onPrepare = vi.spyOn(Acceptor.prototype, 'onPrepare').mockImplementation((to, { ballot }, _, __, effects) => {
     effects.sendNow.push({ to, message: { kind: 'promise', ballot, chosenUpTo: NO_INSTANCE, accepted: [] } });
   });
