@@ -147,12 +147,12 @@ class AgentRunner implements Agent {
   }
 
   async #run(): Promise<void> {
-    const { context, state, candidacy, data, patience } = this.#parts;
+    const { context, state, campaigns, data, patience } = this.#parts;
     const observe = (): Observation => this.#observer.observe();
     let failures = 0;
     while (!state.stopping) {
       const observation = observe();
-      candidacy.answerTakeOver(observation);
+      campaigns.answerTakeOver(observation);
       const action = decide(observation);
       if (action.do === 'wait') {
         state.say(action.reason, action.trouble);
@@ -188,18 +188,18 @@ class AgentRunner implements Agent {
   }
 
   #onProbe(): void {
-    const { context, state, mastership, candidacy, data, tasks } = this.#parts;
+    const { context, state, mastership, campaigns, data, tasks } = this.#parts;
     data.probed();
     if (!state.stopping) tasks.update();
     context.events.update();
     mastership.stalls.probed();
     context.views.probed();
     this.#rest.wake();
-    if (candidacy.hasUrgentNews) void context.views.push().then(() => this.#rest.wake());
+    if (campaigns.hasUrgentNews) void context.views.push().then(() => this.#rest.wake());
   }
 
   #onView(turn: boolean): void {
-    const { context, state, mastership, candidacy, tasks } = this.#parts;
+    const { context, state, mastership, campaigns, tasks } = this.#parts;
     const { view } = context.views;
     if (!isServing(context)) void tasks.measureRoom();
     if (view !== null) context.timeline.saw(view);
@@ -210,13 +210,13 @@ class AgentRunner implements Agent {
     this.#rest.viewArrived();
     if (!turn) return;
     if (view?.baseline && !view.open && state.role === 'replica') context.timeline.closed();
-    else if (view?.open && view.master !== context.options.self.id && candidacy.takeOver.epoch === 0)
+    else if (view?.open && view.master !== context.options.self.id && campaigns.takeOver.epoch === 0)
       context.timeline.open(view.takeoverDue, context.options.lease.takeoverMs);
     this.#rest.wake(true);
   }
 
   #onExit(exit: MysqldExit): void {
-    const { context, state, mastership, candidacy, data } = this.#parts;
+    const { context, state, mastership, campaigns, data } = this.#parts;
     const { watch, timeline, log } = context;
     if (watch.pid !== exit.pid) return;
     log.event('mysqld', 'mysqld is gone', { mysqld: exit.pid, how: describeExit(exit), role: state.role });
@@ -224,7 +224,7 @@ class AgentRunner implements Agent {
     data.crashes.ended(exit);
     watch.end();
     mastership.lease.drop();
-    candidacy.withdraw();
+    campaigns.withdraw();
     this.#action.abort();
     this.#rest.wake(true);
   }

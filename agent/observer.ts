@@ -48,7 +48,7 @@ export class Observer {
   }
 
   observe(): Observation {
-    const { context, state, mastership, candidacy, data, tasks, follower, slowdown, suspend } = this.#parts;
+    const { context, state, mastership, campaigns, data, tasks, follower, slowdown, suspend } = this.#parts;
     const { views, watch, clock, options } = context;
     const { view } = views;
     const now = clock.now();
@@ -63,8 +63,8 @@ export class Observer {
       role: state.role,
       view,
       mysqld,
-      campaignedIn: candidacy.campaignedIn,
-      hasAgreedToTakeOver: candidacy.takeOver.hasAgreed,
+      campaignedIn: campaigns.campaignedIn,
+      hasAgreedToTakeOver: campaigns.takeOver.hasAgreed,
       masterEpoch: mastership.epoch,
       lastSwitchoverId: mastership.lastSwitchover.id,
       eventsAreStopped: mastership.eventsAreStopped,
@@ -91,7 +91,7 @@ export class Observer {
       wantedMs: this.#wanted.update(view?.baseline === true && (!view.open || (view.membership?.takesOver ?? 0) !== 0)),
       wasJustAsked: this.#wasJustAsked(view),
       masterlessMs: this.#masterless.update(view?.baseline === true && (!view.open || view.takeoverDue)),
-      shedMs: now - candidacy.shedAt,
+      shedMs: now - campaigns.shedAt,
       turn: campaignTurn(options, view),
       bootstrapSet: options.bootstrapSet ?? '',
       index: this.#index,

@@ -2,7 +2,7 @@
 
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import { AgentState } from './agent-state.ts';
-import { Candidacy } from './candidacy.ts';
+import { Campaigns } from './campaigns.ts';
 import { DataKeeper } from './data-keeper.ts';
 import { EventScheduler } from './events/event-scheduler.ts';
 import { Patience } from './health/patience.ts';
@@ -21,7 +21,7 @@ export type AgentParts = Readonly<{
   context: AgentContext;
   state: AgentState;
   mastership: Mastership;
-  candidacy: Candidacy;
+  campaigns: Campaigns;
   data: DataKeeper;
   tasks: TaskRunner;
   follower: SourceFollower;
@@ -85,7 +85,7 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
     context,
     state,
     mastership,
-    candidacy: new Candidacy(context),
+    campaigns: new Campaigns(context),
     data: new DataKeeper(context),
     tasks: new TaskRunner(context, () => follower.report),
     follower,

@@ -22,7 +22,7 @@ export async function perform(
   signal: AbortSignal,
   observe: () => Observation,
 ): Promise<void> {
-  const { context, state, mastership, candidacy, data, tasks, follower, suspend } = parts;
+  const { context, state, mastership, campaigns, data, tasks, follower, suspend } = parts;
   const { client, log } = context.options;
   const { unlogged } = tasks.housekeeping;
   log.debug('acts', action);
@@ -44,7 +44,7 @@ export async function perform(
     case 'closeReaders':
       return await closeReaders(context, action.reason);
     case 'shedReaders':
-      return await candidacy.shedReaders(action.reason);
+      return await campaigns.shedReaders(action.reason);
     case 'retire':
       log.event('mysqld', 'ends mysqld for good', { reason: action.reason });
       await stopMysqld(context, 0);
@@ -67,16 +67,16 @@ export async function perform(
       log.info('fencing', { epoch: action.epoch, reason: action.reason });
       return logRefusal(log, 'fence', await client.fence(action.epoch, false, RPC_MS_MAX));
     case 'release':
-      candidacy.withdraw(); // Whatever the outcome, binlogsvr no longer claims a lease for that epoch.
+      campaigns.withdraw(); // Whatever the outcome, binlogsvr no longer claims a lease for that epoch.
       log.info('releasing', { epoch: action.epoch, reason: action.reason });
       return logRefusal(log, 'release', await client.fence(action.epoch, true, RPC_MS_MAX));
     case 'campaign':
-      return await candidacy.campaign(action.epoch, signal, observe);
+      return await campaigns.campaign(action.epoch, signal, observe);
     case 'promote':
       mastership.enter(action.epoch);
       context.timeline.next.mark('elected');
       context.become('promoting', 'elected master');
-      return await promote(context, action.epoch, action.gtidSet, signal, candidacy.preparation);
+      return await promote(context, action.epoch, action.gtidSet, signal, campaigns.preparation);
     case 'resume':
       mastership.enter(action.epoch);
       log.info('continuing as master', { epoch: action.epoch, mysqld: context.watch.pid });
@@ -171,7 +171,7 @@ function markTrouble({ context, mastership }: AgentParts): void {
   context.timeline.trouble(Math.max(context.watch.silentMs, mastership.lease.unhealthy?.sinceMs ?? 0));
 }
 
-function stepDown({ mastership, candidacy }: AgentParts): void {
+function stepDown({ mastership, campaigns }: AgentParts): void {
   mastership.leave();
-  candidacy.withdraw();
+  campaigns.withdraw();
 }

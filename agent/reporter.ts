@@ -19,7 +19,7 @@ export class Reporter {
   }
 
   report(): AgentReport {
-    const { context, state, mastership, candidacy, data, tasks, follower, slowdown } = this.#parts;
+    const { context, state, mastership, campaigns, data, tasks, follower, slowdown } = this.#parts;
     const copyBase = data.recloner?.base ?? '';
     const { watch, clock } = context;
     if (copyBase !== '' || data.gaveUp !== '') this.#reported.forget();
@@ -44,9 +44,9 @@ export class Reporter {
       exposure: state.exposure,
       ignored: state.ignored,
       incarnation: this.#incarnation,
-      takesOver: candidacy.takeOver.epoch,
-      attachesAtTransfer: candidacy.takeOver.epoch !== 0 && keepsBinlogFile(context),
-      takeOverObjection: candidacy.takeOver.objection,
+      takesOver: campaigns.takeOver.epoch,
+      attachesAtTransfer: campaigns.takeOver.epoch !== 0 && keepsBinlogFile(context),
+      takeOverObjection: campaigns.takeOver.objection,
       undoneId: mastership.lastSwitchover.undone === '' ? 0 : mastership.lastSwitchover.id,
       undoneReason: mastership.lastSwitchover.undone,
       turns: context.timeline.accounts,

@@ -31,8 +31,8 @@ import { type Clients, Drainer } from './drain/drainer.ts';
 import type { Waiting } from './dump/feed.ts';
 import type { RelayFacts } from './dump/relay-backlog.ts';
 import { RepairedTables } from './dump/repaired-tables.ts';
-import { Candidacy } from './election/candidacy.ts';
-import { Candidates, candidacy, flowStatus } from './election/candidates.ts';
+import { Candidates, flowStatus, whyUnelectable } from './election/candidates.ts';
+import { ElectionTurn } from './election/election-turn.ts';
 import { isApplierHeldUp } from './election/excused-lag.ts';
 import { FullDisks } from './election/full-disks.ts';
 import { HeadStart } from './election/head-start.ts';
@@ -108,7 +108,7 @@ export class NodeServices {
   readonly #startedAt: number;
   readonly #progress: MysqldProgress;
   readonly #headStart: HeadStart;
-  readonly #candidacy: Candidacy;
+  readonly #turn: ElectionTurn;
   readonly #succession: Succession;
   readonly #switchover: Switchover;
   readonly #damage: DamageKeeper;
@@ -137,10 +137,10 @@ export class NodeServices {
     this.#clock = clock;
     this.#process = process;
     this.#startedAt = startedAt;
-    this.lease = new LeaseService(replicatedLog, self, clock, () => this.#candidacy.wantedMs);
+    this.lease = new LeaseService(replicatedLog, self, clock, () => this.#turn.wantedMs);
     this.#progress = new MysqldProgress(replicatedLog, clock, log);
     this.#headStart = new HeadStart(self);
-    this.#candidacy = new Candidacy(clock, this.#takeoverMs);
+    this.#turn = new ElectionTurn(clock, this.#takeoverMs);
     const state = (): ReplicatedState => replicatedLog.state;
     const suspects = (): readonly Suspect[] => replicatedLog.membership.trust.suspects;
     const agent = (): AgentReport | null => (this.#isAgentAlive ? this.agentReport : null);
@@ -193,11 +193,11 @@ export class NodeServices {
       drainer: this.drainer,
       orders: {
         orderSwitchover: (to, epoch, id) => {
-          this.#candidacy.orderSwitchover(to, epoch, id);
+          this.#turn.orderSwitchover(to, epoch, id);
           this.feed.touch();
         },
         withdraw: (id) => {
-          this.#candidacy.withdraw(id);
+          this.#turn.withdraw(id);
           this.feed.touch();
         },
       },
@@ -213,7 +213,7 @@ export class NodeServices {
       suspects,
       own: () => ({
         executed: this.#progress.executedIndex,
-        refusal: candidacy(this.view()),
+        refusal: whyUnelectable(this.view()),
         readersWait: this.waiting === 'readers',
         heldUp: isApplierHeldUp(this.agentReport),
         ...(this.agentReport?.room && this.agentReport.room !== 'ample' ? { room: this.agentReport.room } : {}),
@@ -311,7 +311,7 @@ export class NodeServices {
       staleness: this.#progress.staleness,
       needsClone: this.#progress.needsClone,
       purged: replicatedLog.purged,
-      membership: this.#candidacy.view({
+      membership: this.#turn.view({
         self: this.#node,
         state: replicatedLog.state,
         takeoverInMs: replicatedLog.takeoverInMs,
@@ -321,7 +321,7 @@ export class NodeServices {
         unproved: trust.unproved,
         quorum: replicatedLog.quorum,
         seriesObjection: seriesObjection(
-          ...([this.#runs, replicatedLog.state, replicatedLog.membership.connected, this.#candidacy.wantedMs] as const),
+          ...([this.#runs, replicatedLog.state, replicatedLog.membership.connected, this.#turn.wantedMs] as const),
         ),
         isUp: (node, storeId) =>
           replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),

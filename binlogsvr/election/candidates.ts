@@ -67,7 +67,7 @@ export function flowStatus(candidate: Candidate | null, delayMs: number, terms: 
 }
 
 /** Returns why the node could not be elected if the master died now, or '' if it only has to catch up. */
-export function candidacy(view: View): string {
+export function whyUnelectable(view: View): string {
   const { agent, agentAlive, voting, membership, needsClone } = view;
   if (!voting) return 'its store does not vote';
   if (agent === null || !agentAlive) return 'its agent does not report';

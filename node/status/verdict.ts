@@ -1,7 +1,7 @@
 import { isAlarm } from '../../base/check/check-state.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
-import { TRUSTED_FIRST_MS } from '../../binlogsvr/election/candidacy.ts';
+import { TRUSTED_FIRST_MS } from '../../binlogsvr/election/election-turn.ts';
 import { describeTrouble, type Trouble } from '../../mysqld/troubles.ts';
 import { ADDRESS_ADVICE } from './address-status.ts';
 import { holdWarnings } from './consumer-status.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { composeReport, type OwnFacts } from '../../../agent/report.ts';
 import type { AgentContext } from '../../../agent/shared/context.ts';
-import { candidacy } from '../../../binlogsvr/election/candidates.ts';
+import { whyUnelectable } from '../../../binlogsvr/election/candidates.ts';
 import { probe, view } from './decide-cases.ts';
 
 test.each([
@@ -12,5 +12,5 @@ test.each([
   const context = { role: () => 'replica', watch, server: {}, views: { view: view() } } as unknown as AgentContext;
   const agent = composeReport(context, { exposure: {}, ignored: '', reason: 'follows node 2' } as OwnFacts);
   expect(agent.servingReads).toBe(serves);
-  expect(candidacy(view({ agent, agentAlive: true }))).toBe(refusal);
+  expect(whyUnelectable(view({ agent, agentAlive: true }))).toBe(refusal);
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, type MonoMs, monoMs, nodeId } from '../../../../base/brands.ts';
 import { PROMOTION_MS } from '../../../../base/timing.ts';
 import { AppendTimes, MARKS_MAX } from '../../../../binlogsvr/election/append-times.ts';
-import { Candidates, candidacy, flowStatus, PROGRESS_MS_MAX } from '../../../../binlogsvr/election/candidates.ts';
+import { Candidates, flowStatus, PROGRESS_MS_MAX, whyUnelectable } from '../../../../binlogsvr/election/candidates.ts';
 import type { Progress } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
@@ -156,7 +156,7 @@ describe('the least-lagged candidate', () => {
 });
 
 describe('the reason why a node could not be elected', () => {
-  type Facts = Parameters<typeof candidacy>[0];
+  type Facts = Parameters<typeof whyUnelectable>[0];
   const well = {
     voting: true,
     agentAlive: true,
@@ -174,7 +174,7 @@ describe('the reason why a node could not be elected', () => {
     [{ needsClone: 'what it lacks was purged' }, 'purged'],
     [{ membership: { standRefusal: 'never master' } }, 'never master'],
   ])('%j', (change, refusal) => {
-    const said = candidacy({ ...well, ...change } as Facts);
+    const said = whyUnelectable({ ...well, ...change } as Facts);
     if (refusal === '') expect(said).toBe('');
     else expect(said).toContain(refusal);
   });

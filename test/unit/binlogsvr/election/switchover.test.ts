@@ -4,7 +4,7 @@ import type { RepairVerdict } from '../../../../base/check/repair-verdict.ts';
 import type { Suspect } from '../../../../base/check/trust.ts';
 import { type Clock, silentLogger } from '../../../../base/ports.ts';
 import { Drainer } from '../../../../binlogsvr/drain/drainer.ts';
-import { Candidacy } from '../../../../binlogsvr/election/candidacy.ts';
+import { ElectionTurn } from '../../../../binlogsvr/election/election-turn.ts';
 import { Succession } from '../../../../binlogsvr/election/succession.ts';
 import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
 import { ProofDesk } from '../../../../binlogsvr/proof/proof-desk.ts';
@@ -70,7 +70,7 @@ class Trio {
   sessions = 0;
   lastLarge = 0;
   readonly cut = new Set<number>();
-  readonly standing = new Candidacy(this.clock);
+  readonly standing = new ElectionTurn(this.clock);
   /** What node 1's agent does with an order. */
   onOrder: (to: NodeId, id: number) => void = (to) => this.transferred(to);
   readonly #at: Record<number, Succession> = {};

@@ -23,7 +23,7 @@ export const LAST_MASTER_FIRST_MS = 15_000;
 /** After it has begun a switchover, this node does not campaign for this long. */
 const LEAVE_MS = 10_000;
 
-export type CandidacyFacts = Readonly<{
+export type TurnFacts = Readonly<{
   self: NodeId;
   state: ReplicatedState;
   /** Until the lease of the open epoch may be taken over. */
@@ -43,7 +43,7 @@ export type CandidacyFacts = Readonly<{
 }>;
 
 /** Tells the agent whether this node may campaign, and how long it must let others campaign first. */
-export class Candidacy {
+export class ElectionTurn {
   readonly #clock: Clock;
   /** Since when a new master is wanted, by this node's clock. */
   #wantedSince: number | null = null;
@@ -65,7 +65,7 @@ export class Candidacy {
     return this.#wantedSince === null ? 0 : this.#clock.now() - this.#wantedSince;
   }
 
-  view(facts: CandidacyFacts): MembershipView {
+  view(facts: TurnFacts): MembershipView {
     const { self, state } = facts;
     const now = this.#clock.now();
     const wanted = !state.open || facts.takeoverInMs <= 0;
@@ -101,7 +101,7 @@ export class Candidacy {
     if (this.#switchover?.id === id) this.#switchover = { ...this.#switchover, id: 0 };
   }
 
-  #refusal({ self, state, seriesObjection }: CandidacyFacts, now: number): string {
+  #refusal({ self, state, seriesObjection }: TurnFacts, now: number): string {
     const membership = memberAt(state, self);
     if (state.baseline !== null && membership === undefined) return 'this node is not a member of the cluster';
     if (membership !== undefined && !isElectable(membership)) {
@@ -114,7 +114,7 @@ export class Candidacy {
   }
 
   /** Returns how long other nodes may campaign first. A switchover to this node is no election, so it need not wait. */
-  #headStartMs(facts: CandidacyFacts): number {
+  #headStartMs(facts: TurnFacts): number {
     const { self, state, unproved = [], takesOver, isUp } = facts;
     const membership = memberAt(state, self);
     if (membership === undefined || takesOver) return 0;
@@ -131,7 +131,7 @@ export class Candidacy {
 }
 
 /** A suspect also waits for a trusted node that is not connected, because that node may only be restarting. */
-function yieldsToTrusted(facts: CandidacyFacts): string {
+function yieldsToTrusted(facts: TurnFacts): string {
   const why = suspicionOf(facts.suspects, facts.self);
   if (why === '' || !ruleHolds('suspect-is-elected-last')) return '';
   const trusted = trustedRivals(facts);
@@ -140,5 +140,5 @@ function yieldsToTrusted(facts: CandidacyFacts): string {
 }
 
 /** The other members that are trusted and may be elected. */
-const trustedRivals = ({ self, state, suspects }: CandidacyFacts): readonly Member[] =>
+const trustedRivals = ({ self, state, suspects }: TurnFacts): readonly Member[] =>
   state.members.filter((each) => each.node !== self && isElectable(each) && suspicionOf(suspects, each.node) === '');

@@ -2,12 +2,12 @@ import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
 import { PREFER_MS, SUCCESSOR_LAG_MS_MAX } from '../../../../base/timing.ts';
 import {
-  Candidacy,
-  type CandidacyFacts,
+  ElectionTurn,
   LAST_MASTER_FIRST_MS,
   PROVED_FIRST_MS,
   TRUSTED_FIRST_MS,
-} from '../../../../binlogsvr/election/candidacy.ts';
+  type TurnFacts,
+} from '../../../../binlogsvr/election/election-turn.ts';
 import { chooseSuccessor, SUCCESSOR_LAG_MAX } from '../../../../binlogsvr/election/successor.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
@@ -35,7 +35,7 @@ const state = (change: Partial<ReplicatedState> = {}): ReplicatedState => ({
 
 let now = 0;
 const clock = { now: () => monoMs(now), wall: () => now, after: () => () => {}, soon: () => {} };
-const facts = (change: Partial<CandidacyFacts> = {}): CandidacyFacts => ({
+const facts = (change: Partial<TurnFacts> = {}): TurnFacts => ({
   self: nodeId(1),
   state: state(),
   takeoverInMs: 1000,
@@ -49,7 +49,7 @@ const facts = (change: Partial<CandidacyFacts> = {}): CandidacyFacts => ({
 describe('campaigning', () => {
   test('other nodes give a preferred node a head start, counted from when a master is needed', () => {
     now = 5000;
-    const standing = new Candidacy(clock);
+    const standing = new ElectionTurn(clock);
     expect(standing.view(facts()).standInMs).toBe(PREFER_MS);
     now += 10_000; // the epoch is still open: nobody waits yet
     expect(standing.view(facts()).standInMs).toBe(PREFER_MS);
@@ -67,12 +67,12 @@ describe('campaigning', () => {
 
   test('nobody waits for a preferred node that is away, and it does not wait itself', () => {
     const closed = { state: state({ open: false }) };
-    expect(new Candidacy(clock).view(facts({ ...closed, isUp: () => false })).standInMs).toBe(0);
-    expect(new Candidacy(clock).view(facts({ ...closed, self: nodeId(2) })).standInMs).toBe(0);
+    expect(new ElectionTurn(clock).view(facts({ ...closed, isUp: () => false })).standInMs).toBe(0);
+    expect(new ElectionTurn(clock).view(facts({ ...closed, self: nodeId(2) })).standInMs).toBe(0);
   });
 
   test('a node that is asked to take over does not wait for a preferred one', () => {
-    expect(new Candidacy(clock).view(facts({ takesOver: 3 })).standInMs).toBe(0);
+    expect(new ElectionTurn(clock).view(facts({ takesOver: 3 })).standInMs).toBe(0);
   });
 
   test.each([
@@ -83,7 +83,7 @@ describe('campaigning', () => {
     const three = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
     const own = (open: boolean) =>
       facts({ self: nodeId(2), unproved, isUp: (node) => up.includes(node), state: state({ members: three, open }) });
-    const [running, starting] = [new Candidacy(clock, 3400), new Candidacy(clock, 3400)];
+    const [running, starting] = [new ElectionTurn(clock, 3400), new ElectionTurn(clock, 3400)];
     starting.view(own(true));
     now += 5000;
     running.view(own(true));
@@ -98,18 +98,19 @@ describe('campaigning', () => {
       isUp: (node) => node === 3,
       state: state({ members: three, open: false }),
     });
-    expect(new Candidacy(clock).view(own).standInMs).toBe(PROVED_FIRST_MS);
+    expect(new ElectionTurn(clock).view(own).standInMs).toBe(PROVED_FIRST_MS);
     without('proved-node-goes-first');
-    expect(new Candidacy(clock).view(own).standInMs).toBe(0);
+    expect(new ElectionTurn(clock).view(own).standInMs).toBe(0);
   });
 
   test('a proved node does not wait for a preferred one that is unproved', () => {
-    expect(new Candidacy(clock).view(facts({ state: state({ open: false }), unproved: [2] })).standInMs).toBe(0);
+    expect(new ElectionTurn(clock).view(facts({ state: state({ open: false }), unproved: [2] })).standInMs).toBe(0);
   });
 
   test('a suspect lets another node go first, unless that is suspect too', () => {
     const refusal = (nodes: readonly number[]): string =>
-      new Candidacy(clock).view(facts({ state: state({ open: false }), suspects: suspectsOf(...nodes) })).standRefusal;
+      new ElectionTurn(clock).view(facts({ state: state({ open: false }), suspects: suspectsOf(...nodes) }))
+        .standRefusal;
     expect([[1], [1, 2], [2]].map(refusal)).toEqual(['its data differs, so node 2 goes first, for up to 30 s', '', '']);
   });
 
@@ -122,7 +123,7 @@ describe('campaigning', () => {
 
   test('a suspect waits for a trusted node that is away, and only the time with a majority counts', () => {
     const suspects = suspectsOf(2);
-    const standing = new Candidacy(clock);
+    const standing = new ElectionTurn(clock);
     const refusal = (open: boolean, quorum: boolean): string =>
       standing.view(facts({ self: nodeId(2), state: state({ open }), suspects, quorum, isUp: () => false }))
         .standRefusal;
@@ -133,7 +134,7 @@ describe('campaigning', () => {
     now += TRUSTED_FIRST_MS;
     expect(refusal(false, true)).toBe('');
     // Nobody waits for it although it is preferred.
-    expect(new Candidacy(clock).view(facts({ state: state({ open: false }), suspects })).standInMs).toBe(0);
+    expect(new ElectionTurn(clock).view(facts({ state: state({ open: false }), suspects })).standInMs).toBe(0);
   });
 
   test.each([
@@ -143,13 +144,13 @@ describe('campaigning', () => {
     [5, 'learner'],
     [9, 'not a member'],
   ])('node %i: %s', (node, refusal) => {
-    const { standRefusal } = new Candidacy(clock).view(facts({ self: nodeId(node) }));
+    const { standRefusal } = new ElectionTurn(clock).view(facts({ self: nodeId(node) }));
     if (refusal === '') expect(standRefusal).toBe('');
     else expect(standRefusal).toContain(refusal);
   });
 
   test('a master sees its switchover order while it is master, and does not campaign again at once', () => {
-    const standing = new Candidacy(clock);
+    const standing = new ElectionTurn(clock);
     standing.orderSwitchover(nodeId(2), 3, 7);
     expect(standing.view(facts())).toMatchObject({ handOverTo: 2, handOverId: 7 });
     const after = standing.view(facts({ state: state({ open: false }) }));

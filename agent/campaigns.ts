@@ -11,7 +11,7 @@ import type { AgentContext } from './shared/context.ts';
 import { logRefusal, RPC_MS_MAX } from './shared/log-calls.ts';
 import { TakeOver } from './take-over.ts';
 
-export class Candidacy {
+export class Campaigns {
   readonly takeOver = new TakeOver();
   readonly #context: AgentContext;
   #campaignedIn = -1;
