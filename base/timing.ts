@@ -99,6 +99,6 @@ export const FINISH_MS_MAX = 45_000;
 
 /**
  * A time that an earlier master has left is void if it is further ahead than this, so that a broken clock does not stop
- * the scheduled events for years. It is part of log version 5 (binlogsvr/state/commit-time.ts), and must not change.
+ * the scheduled events for years. It is part of log version 5 (binlogsvr/core/state/commit-time.ts), and must not change.
  */
 export const CLOCK_SKEW_SECONDS_MAX = 86_400;

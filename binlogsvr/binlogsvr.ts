@@ -15,17 +15,17 @@ import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './api/closed-store.ts';
 import { RpcPort } from './api/rpc-port.ts';
 import { type NodeTools, registerRpc } from './api/rpc-server.ts';
+import type { PurgePolicy } from './core/log/purge-policy.ts';
+import { Peers } from './core/peers/peers.ts';
+import type { ReplicatedLog, ReplicatedLogOptions } from './core/replicated-log.ts';
+import { hasStore, type StoreName } from './core/state/store-name.ts';
+import type { PeerAddress } from './core/state/values.ts';
+import { releaseBallast } from './core/store/ballast.ts';
+import { deleteOlderForgotten, isGivenUp } from './core/store/directory.ts';
+import { SegmentLogStore } from './core/store/log-store.ts';
+import type { OpenReport } from './core/store/store-port.ts';
 import type { Clients } from './drain/drainer.ts';
-import type { PurgePolicy } from './log/purge-policy.ts';
 import { NodeServices } from './node-services.ts';
-import { Peers } from './peers/peers.ts';
-import type { ReplicatedLog, ReplicatedLogOptions } from './replicated-log.ts';
-import { hasStore, type StoreName } from './state/store-name.ts';
-import type { PeerAddress } from './state/values.ts';
-import { releaseBallast } from './store/ballast.ts';
-import { deleteOlderForgotten, isGivenUp } from './store/directory.ts';
-import { SegmentLogStore } from './store/log-store.ts';
-import type { OpenReport } from './store/store-port.ts';
 
 export type BinlogsvrOptions = Readonly<{
   cluster: string;

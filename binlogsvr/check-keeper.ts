@@ -4,10 +4,10 @@ import { type RepairVerdict, repairVerdict } from '../base/check/repair-verdict.
 import { PhxError } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { AgentReport, CheckReport, RepairOrder } from '../proto/binlogsvr-types.ts';
-import type { ReplicatedLog } from './replicated-log.ts';
+import type { ReplicatedLog } from './core/replicated-log.ts';
+import { judgeCheck, loggedCheck } from './core/state/check-rule.ts';
+import { pauseAt } from './core/state/pause.ts';
 import { Retreat, type RetreatPort } from './retreat.ts';
-import { judgeCheck, loggedCheck } from './state/check-rule.ts';
-import { pauseAt } from './state/pause.ts';
 
 /** An order that the agent has not taken up by then is dropped, so that it cannot surprise anybody later. */
 const ORDER_MS = 10_000;

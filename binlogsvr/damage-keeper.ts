@@ -3,10 +3,10 @@
 import { cannotRead } from '../base/check/damage.ts';
 import { type Suspect, suspicionOf } from '../base/check/trust.ts';
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
+import { loggedCheck } from './core/state/check-rule.ts';
+import { pauseAt } from './core/state/pause.ts';
+import type { ReplicatedState } from './core/state/state-types.ts';
 import { Retreat, type RetreatPort } from './retreat.ts';
-import { loggedCheck } from './state/check-rule.ts';
-import { pauseAt } from './state/pause.ts';
-import type { ReplicatedState } from './state/state-types.ts';
 
 /**
  * CLONE copies a damaged page like any other, so the donor may have the same one. A replica therefore waits until the

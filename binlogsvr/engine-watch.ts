@@ -3,7 +3,7 @@
 import { INCIDENTS } from '../base/journal.ts';
 import type { Logger } from '../base/ports.ts';
 import { definitionIn, type LoggedDefinition } from '../mysql/binlog/defined-tables.ts';
-import type { Applied } from './state/state-types.ts';
+import type { Applied } from './core/state/state-types.ts';
 
 export class EngineWatch {
   /** The definition in the newest transaction. The rows of a CREATE TABLE … SELECT may fill many instances. */

@@ -3,8 +3,8 @@
 import type { Clock } from '../base/ports.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { Operation, OperationReply, OperationRequest } from '../proto/binlogsvr-types.ts';
-import type { ReplicatedLog } from './replicated-log.ts';
-import { NO_OPERATION, type OperationValue } from './state/operation.ts';
+import type { ReplicatedLog } from './core/replicated-log.ts';
+import { NO_OPERATION, type OperationValue } from './core/state/operation.ts';
 
 /** A turn expires when it has not been renewed for this long. */
 export const OPERATION_MS = 10_000;

@@ -587,7 +587,7 @@ export interface HistoryView {
    */
   'others': (OtherHistory)[];
   /**
-   * 'data' or 'store' while the node sets its history aside (binlogsvr/history/giving-up.ts), and '' otherwise.
+   * 'data' or 'store' while the node sets its history aside (binlogsvr/core/history/giving-up.ts), and '' otherwise.
    */
   'givesUp': (string);
 }

@@ -124,7 +124,7 @@ export interface Hello {
    */
   'founded': (boolean);
   /**
-   * The newest log version that the sender knows (binlogsvr/state/log-version.ts).
+   * The newest log version that the sender knows (binlogsvr/core/state/log-version.ts).
    */
   'logVersion': (number);
   /**

@@ -17,12 +17,12 @@ const ADAPTERS: readonly RegExp[] = [
   /^sync\/mysqld-source\.ts$/,
   /^base\/system\//,
   // The connections of peers and callers, and the process that has them.
-  /^binlogsvr\/(peers\/(peers|peer-dial|frame-socket)|api\/(rpc-(port|server)|closed-store)|binlogsvr)\.ts$/,
+  /^binlogsvr\/(core\/peers\/(peers|peer-dial|frame-socket)|api\/(rpc-(port|server)|closed-store)|binlogsvr)\.ts$/,
   // The replication protocol over TCP.
   /^binlogsvr\/dump\/dump-(server|session|sender)\.ts$/,
   // LevelDB and the files beside it, behind LogStore (store-port.ts).
-  /^binlogsvr\/store\/(store-(database|state)|table-check|ballast)\.ts$/,
-  /^binlogsvr\/store\/(log-(store|index|reader)|segment-(files|writer)|directory|replay|migration\/(migration|legacy-store))\.ts$/,
+  /^binlogsvr\/core\/store\/(store-(database|state)|table-check|ballast)\.ts$/,
+  /^binlogsvr\/core\/store\/(log-(store|index|reader)|segment-(files|writer)|directory|replay|migration\/(migration|legacy-store))\.ts$/,
 ];
 
 /** Reads what is part of this package, once: the same everywhere. */
@@ -45,9 +45,9 @@ const PACKAGES: Readonly<Record<string, readonly string[] | null>> = {
  * not use dates at all.
  */
 const CORES: readonly Readonly<{ part: RegExp; folders: readonly string[]; packages: readonly string[] }>[] = [
-  { part: /^binlogsvr\/paxos\//, folders: ['base', 'binlogsvr/paxos'], packages: [] },
+  { part: /^binlogsvr\/core\/paxos\//, folders: ['base', 'binlogsvr/core/paxos'], packages: [] },
   {
-    part: /^binlogsvr\/state\/(state-machine|state-types|membership)\.ts$/,
+    part: /^binlogsvr\/core\/state\/(state-machine|state-types|membership)\.ts$/,
     folders: ['base', 'mysql', 'binlogsvr'],
     packages: ['@node-rs/crc32', 'zod'],
   },
@@ -139,10 +139,10 @@ describe('what decides touches nothing but its ports', () => {
   it('looks at the core, the agent and sync', () => {
     const looked = new Set(files.map(({ path }) => path).filter((path) => !isAdapter(path)));
     const decisive = [
-      'binlogsvr/replicated-log.ts',
-      'binlogsvr/paxos/node.ts',
-      'binlogsvr/state/state-machine.ts',
-      'binlogsvr/election/lease-service.ts',
+      'binlogsvr/core/replicated-log.ts',
+      'binlogsvr/core/paxos/node.ts',
+      'binlogsvr/core/state/state-machine.ts',
+      'binlogsvr/core/lease/lease-service.ts',
     ];
     for (const path of [
       ...decisive,
@@ -180,7 +180,7 @@ describe('the rule itself', () => {
     ['a time made of a number', 'agent/a.ts', 'new Date(wallMs).toISOString()', true],
     ['a deadline', 'sync/a.ts', 'AbortSignal.timeout(1000)', false],
     ['signals joined', 'sync/a.ts', 'AbortSignal.any([a, b])', true],
-    ['chance', 'binlogsvr/paxos/a.ts', 'Math.random()', false],
+    ['chance', 'binlogsvr/core/paxos/a.ts', 'Math.random()', false],
     ['chance of crypto', 'agent/a.ts', "import { randomUUID } from 'node:crypto';", false],
     ['a digest', 'base/a.ts', "import { createHash } from 'node:crypto';", true],
     ['a digest and chance', 'base/a.ts', "import { createHash, randomBytes } from 'node:crypto';", false],
@@ -207,19 +207,19 @@ describe('the rule itself', () => {
     ['something later', 'agent/a.ts', "await import('node:fs');", false],
     ['a port', 'agent/a.ts', "import type { Clock } from '../base/ports.ts';\nclock.after(10, go);", true],
     ['an adapter may', 'agent/host/a.ts', "import { open } from 'node:fs/promises'; setTimeout(go, 1);", true],
-    ['Paxos imports base', 'binlogsvr/paxos/a.ts', "import { x } from '../../base/x.ts';", true],
-    ['Paxos imports the rest of binlogsvr', 'binlogsvr/paxos/a.ts', "import { x } from '../outbox.ts';", false],
-    ['Paxos imports a package', 'binlogsvr/paxos/a.ts', "import { join } from 'node:path';", false],
-    ['Paxos uses a date', 'binlogsvr/paxos/a.ts', 'new Date(wallMs)', false],
+    ['Paxos imports base', 'binlogsvr/core/paxos/a.ts', "import { x } from '../../../base/x.ts';", true],
+    ['Paxos imports the rest of binlogsvr', 'binlogsvr/core/paxos/a.ts', "import { x } from '../outbox.ts';", false],
+    ['Paxos imports a package', 'binlogsvr/core/paxos/a.ts', "import { join } from 'node:path';", false],
+    ['Paxos uses a date', 'binlogsvr/core/paxos/a.ts', 'new Date(wallMs)', false],
     [
       'the state machine imports mysql',
-      'binlogsvr/state/state-machine.ts',
+      'binlogsvr/core/state/state-machine.ts',
       "import { G } from '../../mysql/g.ts';",
       true,
     ],
     [
       'the state machine imports a package',
-      'binlogsvr/state/state-machine.ts',
+      'binlogsvr/core/state/state-machine.ts',
       "import { j } from 'node:path';",
       false,
     ],

@@ -2,7 +2,7 @@
 
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { afterDefinition, type DisabledEvents } from '../../binlogsvr/state/disabled-events.ts';
+import { afterDefinition, type DisabledEvents } from '../../binlogsvr/core/state/disabled-events.ts';
 import { EVENT_TYPE, parseFormatDescription } from '../../mysql/binlog/binlog-event.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { xaStepOf } from '../../mysql/binlog/xa.ts';

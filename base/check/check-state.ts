@@ -148,7 +148,7 @@ export const NO_CHECK_STATE: CheckState = {
   clones: {},
 };
 
-/** Reads a text that the log has accepted (binlogsvr/state/check-rule.ts). */
+/** Reads a text that the log has accepted (binlogsvr/core/state/check-rule.ts). */
 export const checkStateOf = (json: string): CheckState =>
   json === '' ? NO_CHECK_STATE : (JSON.parse(json) as CheckState);
 

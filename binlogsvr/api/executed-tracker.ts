@@ -2,8 +2,8 @@
 
 import { type InstanceId, instanceId, type MonoMs } from '../../base/brands.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { Applied, ReplicatedState } from '../state/state-types.ts';
-import { oldestXa } from '../state/unresolved-xa.ts';
+import type { Applied, ReplicatedState } from '../core/state/state-types.ts';
+import { oldestXa } from '../core/state/unresolved-xa.ts';
 
 /** Beyond this many unexecuted appends, every second one is forgotten and progress is seen in coarser steps. */
 export const TRACKED_MAX = 8192;

@@ -6,9 +6,9 @@ import { ruleHolds } from '../../base/rules.ts';
 import { type Origin, originOf } from '../../mysql/binlog/transaction-origin.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LastCommitsReply, LastCommitsRequest } from '../../proto/binlogsvr-types.ts';
-import type { LogSource } from '../log/log-source.ts';
-import { apply } from '../state/state-machine.ts';
-import type { Applied, ReplicatedState } from '../state/state-types.ts';
+import type { LogSource } from '../core/log/log-source.ts';
+import { apply } from '../core/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../core/state/state-types.ts';
 
 /** The number of bytes that are read from the log at a time. An election runs meanwhile, and must not wait long. */
 const READ_BYTES = 256 * 1024;

@@ -5,8 +5,8 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport, Staleness } from '../../proto/binlogsvr-types.ts';
-import { CloneHold } from '../log/clone-hold.ts';
-import type { ReplicatedLog } from '../replicated-log.ts';
+import { CloneHold } from '../core/log/clone-hold.ts';
+import type { ReplicatedLog } from '../core/replicated-log.ts';
 import { ExecutedTracker } from './executed-tracker.ts';
 
 /** A longer list of missing GTIDs is cut, because people read it. */

@@ -5,11 +5,11 @@ import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { isEmptyTransaction } from '../../mysql/binlog/empty-transaction.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { LogSource } from '../log/log-source.ts';
-import { apply } from '../state/state-machine.ts';
-import type { Applied, ReplicatedState } from '../state/state-types.ts';
-import { knowsAllXa } from '../state/unresolved-xa.ts';
-import type { LogValue } from '../state/values.ts';
+import type { LogSource } from '../core/log/log-source.ts';
+import { apply } from '../core/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../core/state/state-types.ts';
+import { knowsAllXa } from '../core/state/unresolved-xa.ts';
+import type { LogValue } from '../core/state/values.ts';
 
 /** The number of bytes read from the log at a time. */
 const READ_BYTES = 4 * 1024 * 1024;

@@ -3,8 +3,8 @@
 import { runTask } from '../../base/background.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { PreparedXaStatus } from '../../proto/binlogsvr-types.ts';
-import type { LogSource } from '../log/log-source.ts';
-import { knowsAllXa, type PreparedXa } from '../state/unresolved-xa.ts';
+import type { LogSource } from '../core/log/log-source.ts';
+import { knowsAllXa, type PreparedXa } from '../core/state/unresolved-xa.ts';
 
 /**
  * A working coordinator resolves its XA transactions within seconds. Those prepared for longer than this are reported.

@@ -8,7 +8,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { rpcAddress, type Security } from '../../base/topology.ts';
 import { serverCredentials } from '../../proto/rpc-channel.ts';
-import { acceptPeer, type Endpoint, type Incoming, PLAIN_MARK, readBytes } from '../peers/peer-dial.ts';
+import { acceptPeer, type Endpoint, type Incoming, PLAIN_MARK, readBytes } from '../core/peers/peer-dial.ts';
 
 /** How long running calls may take to finish during shutdown. */
 const CLOSE_MS = 500;

@@ -38,10 +38,10 @@ import { type Callers, type IncomingCall, objectionTo } from '../../proto/rpc-ch
 import { toServiceError } from '../../proto/rpc-errors.ts';
 import { serverDefinition } from '../../proto/server-definition.ts';
 import type { ViewUpdate } from '../../proto/view-progress.ts';
+import type { ReplicatedLog } from '../core/replicated-log.ts';
+import type { StoreName } from '../core/state/store-name.ts';
 import type { NodeServices } from '../node-services.ts';
 import { writersOf } from '../proof/writer-search.ts';
-import type { ReplicatedLog } from '../replicated-log.ts';
-import type { StoreName } from '../state/store-name.ts';
 import { lastCommits } from './last-commits.ts';
 import { prefixHoles } from './prefix-holes.ts';
 import { TailComparison } from './tail-compare.ts';

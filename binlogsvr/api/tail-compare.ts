@@ -6,9 +6,9 @@ import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TailReply, TailTransaction } from '../../proto/binlogsvr-types.ts';
-import type { LogSource } from '../log/log-source.ts';
-import { apply } from '../state/state-machine.ts';
-import type { Applied, ReplicatedState } from '../state/state-types.ts';
+import type { LogSource } from '../core/log/log-source.ts';
+import { apply } from '../core/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../core/state/state-types.ts';
 
 /** The number of bytes read from the log at a time. */
 const READ_BYTES = 4 * 1024 * 1024;

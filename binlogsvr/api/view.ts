@@ -17,11 +17,11 @@ import type {
   XaView,
 } from '../../proto/binlogsvr-types.ts';
 import { isSameData } from '../../proto/view-progress.ts';
-import { loggedCheck } from '../state/check-rule.ts';
-import { memberStatus } from '../state/membership.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
-import { knowsAllXa } from '../state/unresolved-xa.ts';
-import type { Member } from '../state/values.ts';
+import { loggedCheck } from '../core/state/check-rule.ts';
+import { memberStatus } from '../core/state/membership.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
+import { knowsAllXa } from '../core/state/unresolved-xa.ts';
+import type { Member } from '../core/state/values.ts';
 
 /** The agent reports every 200 ms. If its last report is older than this, it counts as dead or stuck. */
 export const AGENT_REPORT_STALE_MS = 1000;

@@ -8,9 +8,9 @@ import type { Clock } from '../../base/ports.ts';
 import { LAST_ANSWERS_MS, NOTICE_MS_MAX } from '../../base/timing.ts';
 import type { MysqldSession } from '../../mysql/mysqld-sessions.ts';
 import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
-import { Conditions } from '../conditions.ts';
-import { kindOf } from '../state/membership.ts';
-import type { Member } from '../state/values.ts';
+import { Conditions } from '../core/conditions.ts';
+import { kindOf } from '../core/state/membership.ts';
+import type { Member } from '../core/state/values.ts';
 
 /** Nothing announces the end of a transaction that passes through no proxy, so mysqld is asked this often. */
 const DIRECT_POLL_MS = 10;

@@ -33,8 +33,8 @@ import { encodeEof, encodeErr, encodeOk, encodeResultSet } from '../../mysql/pro
 import { parseBinlogStatement } from '../../mysql/source/binlog-statements.ts';
 import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { sendTable } from '../../mysql/source/table.ts';
-import type { Consumers } from '../log/consumers.ts';
-import type { LogSource } from '../log/log-source.ts';
+import type { Consumers } from '../core/log/consumers.ts';
+import type { LogSource } from '../core/log/log-source.ts';
 import { CUT_OFF, type CutOffClients } from './cut-off-clients.ts';
 import { answerQuery, bareStatement, type DumpFacts, heartbeatMsOf } from './dump-queries.ts';
 import { DumpSender } from './dump-sender.ts';

@@ -11,10 +11,10 @@ import {
 } from '../../mysql/binlog/binlog-event.ts';
 import { EventSplitter } from '../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { Judged, LogSource } from '../log/log-source.ts';
-import { apply } from '../state/state-machine.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
-import type { AppendItem, AppendValue, LogValue } from '../state/values.ts';
+import type { Judged, LogSource } from '../core/log/log-source.ts';
+import { apply } from '../core/state/state-machine.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
+import type { AppendItem, AppendValue, LogValue } from '../core/state/values.ts';
 
 /** The most log bytes that one dump holds at a time. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;

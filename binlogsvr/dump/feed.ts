@@ -7,8 +7,8 @@ import { ApplierInput, type InputOptions } from '../../mysql/binlog/applier/appl
 import { eventSizeAt, eventsOf } from '../../mysql/binlog/event-splitter.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { LogSource } from '../log/log-source.ts';
-import { LOG_VERSION_OF } from '../state/log-version.ts';
+import type { LogSource } from '../core/log/log-source.ts';
+import { LOG_VERSION_OF } from '../core/state/log-version.ts';
 import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
 import { Batcher } from './batcher.ts';
 import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';

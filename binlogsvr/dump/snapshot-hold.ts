@@ -5,7 +5,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { SNAPSHOT_HOLD_MS, type SnapshotHoldRequest } from '../../mysql/source/relay-interface.ts';
-import type { LogSource } from '../log/log-source.ts';
+import type { LogSource } from '../core/log/log-source.ts';
 import { untilState } from './dumped-log.ts';
 
 const CHECK_MS = 50;

@@ -5,12 +5,12 @@ import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
 import type { Clock } from '../../base/ports.ts';
 import { PROMOTION_MS } from '../../base/timing.ts';
 import type { FlowStatus, PeerStatus, View } from '../../proto/binlogsvr-types.ts';
-import type { Progress } from '../peers/peer-transport.ts';
-import { isElectable, votersOf } from '../state/membership.ts';
-import type { Applied, ReplicatedState } from '../state/state-types.ts';
-import { AppendTimes } from './append-times.ts';
+import { AppendTimes } from '../core/lease/append-times.ts';
+import type { SuccessorFacts } from '../core/lease/successor.ts';
+import type { Progress } from '../core/peers/peer-transport.ts';
+import { isElectable, votersOf } from '../core/state/membership.ts';
+import type { Applied, ReplicatedState } from '../core/state/state-types.ts';
 import { ExcusedLag } from './excused-lag.ts';
-import type { SuccessorFacts } from './successor.ts';
 
 /** Older progress reports are ignored. One comes with every report of an agent that has news. */
 export const PROGRESS_MS_MAX = 2_000;

@@ -6,10 +6,10 @@ import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { PREFER_MS } from '../../base/timing.ts';
 import type { MembershipView } from '../../proto/binlogsvr-types.ts';
-import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../state/membership.ts';
-import { pauseAt } from '../state/pause.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
-import type { Member } from '../state/values.ts';
+import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../core/state/membership.ts';
+import { pauseAt } from '../core/state/pause.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
+import type { Member } from '../core/state/values.ts';
 
 /**
  * A suspect node gives the trusted ones this long to campaign. That is enough for one to catch up, or for the master's

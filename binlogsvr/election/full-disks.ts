@@ -4,9 +4,9 @@ import { blockingNodes, hasRoom, type NodeRoom, othersHaveRoom, type Room } from
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AgentReport, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
-import { votersOf } from '../state/membership.ts';
-import { pauseAt } from '../state/pause.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import { votersOf } from '../core/state/membership.ts';
+import { pauseAt } from '../core/state/pause.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
 
 const SWITCHOVER_MS = 30_000;
 /** Equal disks fill together, but the replicas' a moment later. The pause doubles after each failed switchover. */

@@ -1,7 +1,7 @@
 // Begins a successor's epoch while its agent is still hearing of the Transfer.
 
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
 
 type Term = Pick<ReplicatedState, 'open' | 'epoch' | 'master'>;
 

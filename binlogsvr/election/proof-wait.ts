@@ -5,8 +5,8 @@ import { unprovedText } from '../../base/check/proof.ts';
 import type { RepairVerdict } from '../../base/check/repair-verdict.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { loggedCheck } from '../state/check-rule.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import { loggedCheck } from '../core/state/check-rule.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
 
 /** Writes never stop making tables differ that can do so without DDL, so their comparison gets only this long. */
 const WRITTEN_MS_MAX = 5_000;

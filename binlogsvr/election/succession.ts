@@ -4,9 +4,9 @@ import type { InstanceId, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
-import { Conditions } from '../conditions.ts';
-import type { SuccessorAsk, SuccessorSays } from '../peers/peer-transport.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import { Conditions } from '../core/conditions.ts';
+import type { SuccessorAsk, SuccessorSays } from '../core/peers/peer-transport.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
 
 /** The master asks this often. The successor answers at once, and again whenever its MySQL advances. */
 export const ASK_MS = 20;

@@ -8,13 +8,13 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { DRAIN_MS_MAX, NOTICE_MS_MAX, SUCCESSOR_LAG_MS_MAX } from '../../base/timing.ts';
 import type { AgentReport, DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
+import { chooseSuccessor, trustObjection } from '../core/lease/successor.ts';
+import { isElectable, memberAt, unelectable } from '../core/state/membership.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
 import type { Drainer } from '../drain/drainer.ts';
 import { recordEnded } from '../drain/ended-sessions.ts';
-import { isElectable, memberAt, unelectable } from '../state/membership.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
 import { type Hopes, lateObjection, type ProofPort, ProofWait } from './proof-wait.ts';
 import type { Succession } from './succession.ts';
-import { chooseSuccessor, trustObjection } from './successor.ts';
 
 /** Replicas get this long to answer before the successor is chosen from those that did. */
 const CHOICE_MS = 500;

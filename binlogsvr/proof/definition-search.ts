@@ -2,7 +2,7 @@
 
 import { definitionIn } from '../../mysql/binlog/defined-tables.ts';
 import type { DefinitionsReply, LoggedStatement } from '../../proto/binlogsvr-types.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
 import { type LoggedPart, partsAfter, type Source, startWhile } from './logged-parts.ts';
 
 /** One reply ends after this many statements or reads, as soon as it has a statement. */

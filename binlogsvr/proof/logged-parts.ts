@@ -1,10 +1,10 @@
 // Reads the transactions of the log again, with their positions and masters.
 
 import { instanceId } from '../../base/brands.ts';
-import type { LogSource } from '../log/log-source.ts';
-import { apply } from '../state/state-machine.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
-import type { AppendItem } from '../state/values.ts';
+import type { LogSource } from '../core/log/log-source.ts';
+import { apply } from '../core/state/state-machine.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
+import type { AppendItem } from '../core/state/values.ts';
 
 /** Commits share this event loop, so they wait for at most this many bytes. */
 const READ_BYTES = 256 * 1024;

@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/ports.ts';
 import type { ProofNews, ProofNewsRequest } from '../../proto/binlogsvr-types.ts';
 import { isSameData } from '../../proto/view-progress.ts';
-import { Conditions } from '../conditions.ts';
+import { Conditions } from '../core/conditions.ts';
 
 export type ProofDeskPort = Readonly<{ clock: Clock; definedAt: () => number; unproved: () => readonly number[] }>;
 

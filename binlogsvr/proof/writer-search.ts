@@ -11,7 +11,7 @@ import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { tableNameOf } from '../../mysql/binlog/rows-event.ts';
 import { tokensOfQuery } from '../../mysql/binlog/statement-tokens.ts';
 import type { WritersReply, WritersRequest } from '../../proto/binlogsvr-types.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import type { ReplicatedState } from '../core/state/state-types.ts';
 import { partsAfter, type Source, startWhile } from './logged-parts.ts';
 
 /** One reply ends with the transaction in which this many reads are reached. */

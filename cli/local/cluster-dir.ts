@@ -9,7 +9,7 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import type { NodeAddress } from '../../base/topology.ts';
-import { MEMBERS_MAX } from '../../binlogsvr/state/membership.ts';
+import { MEMBERS_MAX } from '../../binlogsvr/core/state/membership.ts';
 import type { JoinConfig } from '../../node/config/config.ts';
 import { renderNodeConfig } from '../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../node/config/config-schema.ts';

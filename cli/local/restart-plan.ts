@@ -57,7 +57,7 @@ export function mysqlVersionOf(node: number, replies: ReadonlyMap<NodeId, Reply>
 
 /**
  * Returns the node's MySQL series if every other voter has a newer one, else ''. A node with a newer MySQL cannot
- * become master while this one runs (binlogsvr/election/mysql-series.ts), so the last node of an upgrade cannot switch
+ * become master while this one runs (binlogsvr/core/lease/mysql-series.ts), so the last node of an upgrade cannot switch
  * over.
  */
 export function lastOlderSeries(node: number, replies: ReadonlyMap<NodeId, Reply>): string {

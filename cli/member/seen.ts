@@ -33,7 +33,7 @@ export function statusIn(seen: Seen, node: number): NodeStatus | null {
 /**
  * Tells whether a majority of the voters has the newest membership change on disk, so that it survives the loss of a
  * removed node. A node can only lead under the new configuration once that is so
- * (binlogsvr/members/membership-change.ts).
+ * (binlogsvr/core/members/membership-change.ts).
  */
 export function isSettled(seen: Seen): boolean {
   return statuses(seen.replies).some(({ view, configVersion }) => view.leader && configVersion === seen.configVersion);

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { NODE_ID_MAX } from '../../base/brands.ts';
 import { CANDIDATE_LAG_MS_MIN, DEFAULT_FLOW, DELAY_MS_MAX } from '../../base/flow-policy.ts';
 import { DEFAULT_DRAIN_MS, DEFAULT_LEASE, DRAIN_MS_MAX } from '../../base/timing.ts';
-import { DEFAULT_PURGE } from '../../binlogsvr/log/purge-policy.ts';
+import { DEFAULT_PURGE } from '../../binlogsvr/core/log/purge-policy.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../mysqld/clone/reclone-plan.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import { networkFault } from '../../proxy/net/networks.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { repeatTask } from '../../base/background.ts';
 import { binlogBytesToFree, decideBallast, isLow } from '../../base/disk-budget.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { createBallast, releaseBallast } from '../../binlogsvr/store/ballast.ts';
+import { createBallast, releaseBallast } from '../../binlogsvr/core/store/ballast.ts';
 import type { DiskReport, TableSize } from '../../proto/binlogsvr-types.ts';
 import { deleteLeftovers } from './leftovers.ts';
 import { measureUses, type UsedDisk, withSpace } from './usage.ts';

@@ -7,7 +7,7 @@ import { PhxError } from '../../base/errors.ts';
 import { hasFreeDisk, isOnSameDisk } from '../../base/system/disk-space.ts';
 import { exists } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
-import { releaseBallast } from '../../binlogsvr/store/ballast.ts';
+import { releaseBallast } from '../../binlogsvr/core/store/ballast.ts';
 import { deleteMysqldFilesIfFull, deleteSpareFiles } from '../../mysqld/host/files/dispensable-files.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { readLivePids } from '../pids/pids-file.ts';

@@ -4,7 +4,7 @@ import { readdir, stat, statfs } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { DiskUse } from '../../base/disk-budget.ts';
 import { bytesUnder, diskSpace } from '../../base/system/disk-space.ts';
-import { BALLAST_FILE } from '../../binlogsvr/store/ballast.ts';
+import { BALLAST_FILE } from '../../binlogsvr/core/store/ballast.ts';
 import type { DiskStatus } from '../../proto/binlogsvr-types.ts';
 
 /** The first pattern that matches a path in the node's directory gives its use. */

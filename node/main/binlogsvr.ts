@@ -12,9 +12,9 @@ import { systemRandom } from '../../base/system/system-random.ts';
 import type { Security } from '../../base/topology.ts';
 import type { DiskTools, NodeTools } from '../../binlogsvr/api/rpc-server.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
+import { LogHold } from '../../binlogsvr/core/log/log-hold.ts';
 import { type DumpServer, startDumpServer } from '../../binlogsvr/dump/dump-server.ts';
 import type { DumpAccount } from '../../binlogsvr/dump/dump-session.ts';
-import { LogHold } from '../../binlogsvr/log/log-hold.ts';
 import type { NodeServices } from '../../binlogsvr/node-services.ts';
 import { normaliseSettingName } from '../../mysql/restrictions/mysql-settings.ts';
 import { readAdopted } from '../../mysqld/host/files/adopted-file.ts';
@@ -61,7 +61,7 @@ import { VerifyHolds } from './verify-holds.ts';
 
 /** The time allowed for sending a call's response before the process exits. */
 const ANSWER_MS = 200;
-/** A member dials a returning node within this time, however it was unreachable before (binlogsvr/peers/peers.ts). */
+/** A member dials a returning node within this time, however it was unreachable before (binlogsvr/core/peers/peers.ts). */
 const MEMBERS_CALL_MS = 8_000;
 /** The most events in one response. */
 const EVENTS_MAX = 10_000;

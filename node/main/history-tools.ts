@@ -1,11 +1,11 @@
-// Gives the replicated log what it needs from this host to keep to one history (binlogsvr/history/).
+// Gives the replicated log what it needs from this host to keep to one history (binlogsvr/core/history/).
 
 import { join } from 'node:path';
 import type { Logger } from '../../base/ports.ts';
 import { rpcAddress } from '../../base/topology.ts';
-import { type LookAt, sightingOf } from '../../binlogsvr/history/copy-check.ts';
-import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
-import { markGivenUp } from '../../binlogsvr/store/directory.ts';
+import { type LookAt, sightingOf } from '../../binlogsvr/core/history/copy-check.ts';
+import type { ReplicatedLog } from '../../binlogsvr/core/replicated-log.ts';
+import { markGivenUp } from '../../binlogsvr/core/store/directory.ts';
 import { HistoryFile, holdsSchema } from '../../mysqld/host/files/history-file.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';

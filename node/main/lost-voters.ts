@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { removeDurably, writeAtomically } from '../../base/system/durable-file.ts';
-import type { StoreName } from '../../binlogsvr/state/store-name.ts';
+import type { StoreName } from '../../binlogsvr/core/state/store-name.ts';
 
 /**
  * DATA_DIR/lost-voters.json lists the stores that an operator has declared lost with `phxsql force-quorum`. The file stays

@@ -1,6 +1,6 @@
 /** Tells the supervisor what the log says about the cluster-wide settings. It runs in binlogsvr's process. */
 import type { ClusterSettingsMessage } from '../../base/cluster-settings.ts';
-import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
+import type { ReplicatedLog } from '../../binlogsvr/core/replicated-log.ts';
 
 export function sendSettingsToSupervisor(log: ReplicatedLog): void {
   let sent = 0;

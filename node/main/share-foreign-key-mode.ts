@@ -3,7 +3,7 @@
 import { runTask } from '../../base/background.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
+import type { ReplicatedLog } from '../../binlogsvr/core/replicated-log.ts';
 import { changeToLoggedCascades } from '../config/mysqld/foreign-key-mode.ts';
 import { readSettingsRecord } from '../config/mysqld/last-good.ts';
 

@@ -1,6 +1,6 @@
 import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
-import type { LogHold } from '../../binlogsvr/log/log-hold.ts';
+import type { LogHold } from '../../binlogsvr/core/log/log-hold.ts';
 import type { HoldReply, HoldRequest } from '../../proto/binlogsvr-types.ts';
 import type { AppendGate } from '../../sync/append-gate.ts';
 

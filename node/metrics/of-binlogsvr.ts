@@ -1,5 +1,5 @@
 import type { Binlogsvr } from '../../binlogsvr/binlogsvr.ts';
-import type { LogMeters } from '../../binlogsvr/meters.ts';
+import type { LogMeters } from '../../binlogsvr/core/meters.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { behindMsOf, knownLagOf } from '../../proto/view-lag.ts';

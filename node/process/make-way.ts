@@ -4,7 +4,7 @@ import { delay } from '../../base/async.ts';
 import { mayBeElected } from '../../base/electable.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { PeerHello } from '../../binlogsvr/peers/peer-transport.ts';
+import type { PeerHello } from '../../binlogsvr/core/peers/peer-transport.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import type { SwitchoverOutcome, View } from '../../proto/binlogsvr-types.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';

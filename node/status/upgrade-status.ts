@@ -1,5 +1,5 @@
 /** What stands in the way of an upgrade: nodes that are too old, and objects that a new MySQL cannot open. */
-import { tooOld } from '../../binlogsvr/state/log-version.ts';
+import { tooOld } from '../../binlogsvr/core/state/log-version.ts';
 import type { Reply } from './reply.ts';
 
 /** Returns one sentence for each node that its peers refuse because of its release. */

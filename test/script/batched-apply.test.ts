@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { becomeReplica } from '../../agent/recovery/recovery.ts';
 import { promote } from '../../agent/roles/promotion.ts';
-import type { AppendItem } from '../../binlogsvr/state/values.ts';
+import type { AppendItem } from '../../binlogsvr/core/state/values.ts';
 import { agentOf } from './scripted-agent.ts';
 import { mastered, without } from './steps.ts';
 

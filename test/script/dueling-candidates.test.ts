@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { epochOf } from '../../base/brands.ts';
-import { Script } from '../unit/binlogsvr/paxos/paxos-script.ts';
+import { Script } from '../unit/binlogsvr/core/paxos/paxos-script.ts';
 import { fate, holders, mastered, masters, takeOver, without } from './steps.ts';
 
 /*

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
-import { votersOf } from '../../binlogsvr/state/membership.ts';
+import { votersOf } from '../../binlogsvr/core/state/membership.ts';
 import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, propose, takeOver, without } from './steps.ts';
 

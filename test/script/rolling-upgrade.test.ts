@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
-import { LOG_VERSION, PEER_LOG_VERSION_MIN } from '../../binlogsvr/state/log-version.ts';
+import { LOG_VERSION, PEER_LOG_VERSION_MIN } from '../../binlogsvr/core/state/log-version.ts';
 import { World } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, without } from './steps.ts';
 

@@ -3,7 +3,7 @@ import { decide } from '../../agent/decide.ts';
 import { becomeReplica, openForReads, recover } from '../../agent/recovery/recovery.ts';
 import { promote } from '../../agent/roles/promotion.ts';
 import type { AgentContext } from '../../agent/shared/context.ts';
-import type { AppendItem } from '../../binlogsvr/state/values.ts';
+import type { AppendItem } from '../../binlogsvr/core/state/values.ts';
 import type { StartOptions } from '../../mysqld/mysqld-server.ts';
 import { agentOf } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';

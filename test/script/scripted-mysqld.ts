@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { AppendItem } from '../../binlogsvr/state/values.ts';
+import type { AppendItem } from '../../binlogsvr/core/state/values.ts';
 import { BinlogFileScanner } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { BinlogIndex } from '../../mysqld/datadir/binlog-index.ts';

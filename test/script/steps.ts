@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest';
 import type { Epoch } from '../../base/brands.ts';
 import { type Rule, switchOff } from '../../base/rules.ts';
-import type { Applied } from '../../binlogsvr/state/state-types.ts';
-import type { LogValue } from '../../binlogsvr/state/values.ts';
+import type { Applied } from '../../binlogsvr/core/state/state-types.ts';
+import type { LogValue } from '../../binlogsvr/core/state/values.ts';
 import { World } from '../unit/binlogsvr/log-world.ts';
 
 /** Helpers that the scripts share. A schedule is a function that returns what can be observed at its end. */

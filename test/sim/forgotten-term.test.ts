@@ -8,7 +8,7 @@
  */
 import { expect, test } from 'vitest';
 import { instanceId } from '../../base/brands.ts';
-import type { PeerMessage } from '../../binlogsvr/peers/peer-transport.ts';
+import type { PeerMessage } from '../../binlogsvr/core/peers/peer-transport.ts';
 import { without } from '../script/steps.ts';
 import type { MysqlSide } from './mysqld/mysql-side.ts';
 import type { SimNode } from './node.ts';

@@ -2,9 +2,9 @@
 
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
-import { DEFAULT_BOUNDS } from '../../binlogsvr/paxos/bounds.ts';
-import { isElectable } from '../../binlogsvr/state/membership.ts';
-import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
+import { DEFAULT_BOUNDS } from '../../binlogsvr/core/paxos/bounds.ts';
+import { isElectable } from '../../binlogsvr/core/state/membership.ts';
+import type { ReplicatedState } from '../../binlogsvr/core/state/state-types.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { ClusterWatch } from '../../proxy/routing/cluster-watch.ts';
 import { type Check, checkOf } from './checkers/check.ts';

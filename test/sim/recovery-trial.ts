@@ -1,8 +1,8 @@
 // Gives a healthy cluster one lasting fault, and checks how long writes stop.
 
 import type { RecoveryTerms } from '../../base/recovery-time.ts';
-import { isElectable, votes } from '../../binlogsvr/state/membership.ts';
-import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
+import { isElectable, votes } from '../../binlogsvr/core/state/membership.ts';
+import type { ReplicatedState } from '../../binlogsvr/core/state/state-types.ts';
 import type { History } from './checkers/history.ts';
 import type { LogChecker } from './checkers/log.ts';
 import { RecoveryChecker } from './checkers/recovery.ts';

@@ -1,7 +1,7 @@
 // The full world with planted differences, transactions that fit only one side's data, and re-clones.
 
 import { checkStateOf, type Finding } from '../../base/check/check-state.ts';
-import { isElectable } from '../../binlogsvr/state/membership.ts';
+import { isElectable } from '../../binlogsvr/core/state/membership.ts';
 import { groupsOf } from '../../compare/compare.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../mysqld/clone/reclone-plan.ts';
 import { withMembers, withMismatch, withOutcome } from '../../node/check/findings.ts';

@@ -83,7 +83,7 @@ export const OWN_LOOPS: ByReason = {
   ],
   'It keeps a connection, and the status shows one that is missing.': [
     'agent/shared/view-keeper.ts',
-    'binlogsvr/peers/frame-socket.ts',
+    'binlogsvr/core/peers/frame-socket.ts',
     'proxy/routing/cluster-watch.ts',
   ],
   'Its timer does nothing that can fail.': ['node/process/supervisor.ts', 'proxy/worker.ts'],

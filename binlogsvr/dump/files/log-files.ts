@@ -4,10 +4,10 @@ import { type InstanceId, instanceId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { parseEventHeader } from '../../../mysql/binlog/binlog-event.ts';
 import type { BinlogPosition } from '../../../mysql/source/binlog-statements.ts';
-import type { LogSource } from '../../log/log-source.ts';
-import { apply } from '../../state/state-machine.ts';
-import type { ReplicatedState } from '../../state/state-types.ts';
-import type { AppendItem, AppendValue } from '../../state/values.ts';
+import type { LogSource } from '../../core/log/log-source.ts';
+import { apply } from '../../core/state/state-machine.ts';
+import type { ReplicatedState } from '../../core/state/state-types.ts';
+import type { AppendItem, AppendValue } from '../../core/state/values.ts';
 import { dumpFileName } from '../dump-stream.ts';
 
 /** The offset of a file's first event. */

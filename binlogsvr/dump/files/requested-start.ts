@@ -2,8 +2,8 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { LogSource } from '../../log/log-source.ts';
-import type { ReplicatedState } from '../../state/state-types.ts';
+import type { LogSource } from '../../core/log/log-source.ts';
+import type { ReplicatedState } from '../../core/state/state-types.ts';
 import { type DumpStart, isBefore, NO_SUCH_FILE } from '../dump-stream.ts';
 import { FILE_START, type LogFile, type LogFiles } from './log-files.ts';
 

@@ -1,6 +1,6 @@
 import { PhxError } from '../../../base/errors.ts';
 import { nodeList } from '../../../base/text/wording.ts';
-import { SURVIVORS_MAX } from '../../../binlogsvr/members/force-quorum.ts';
+import { SURVIVORS_MAX } from '../../../binlogsvr/core/members/force-quorum.ts';
 import type { MemberStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { type ClusterClient, isMaster, viewsIn } from '../../cluster-client.ts';
 import { absoluteDir, existingCluster } from '../../local/cluster-dir.ts';

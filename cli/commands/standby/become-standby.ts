@@ -80,7 +80,7 @@ async function changeMaster(
   }
 }
 
-/** The log drops a request without a word, so the cause is read from its state (binlogsvr/state/sites-rule.ts). */
+/** The log drops a request without a word, so the cause is read from its state (binlogsvr/core/state/sites-rule.ts). */
 function obstacleIn(end: StandbyState, before: StandbyState, request: DemotionRequest, why: string): Obstacle {
   const again = `${STILL_WRITES} You can repeat the command.`;
   if (end.view.skipped !== before.view.skipped) return ['a transaction has been skipped meanwhile', again];

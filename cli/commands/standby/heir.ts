@@ -1,7 +1,7 @@
 // The site to which `phxsql demote` and `phxsql swap` give the writes: another cluster, or the old server of a move.
 
 import { PhxError } from '../../../base/errors.ts';
-import { guardsHandOvers } from '../../../binlogsvr/state/log-version.ts';
+import { guardsHandOvers } from '../../../binlogsvr/core/state/log-version.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
 import { olderStandbyFaults, olderStandbyWarning } from '../../../migrate/source/source-faults.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';

@@ -3,7 +3,7 @@
 import { internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Security } from '../../../base/topology.ts';
-import { guardsHandOvers } from '../../../binlogsvr/state/log-version.ts';
+import { guardsHandOvers } from '../../../binlogsvr/core/state/log-version.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
 import { isInGroup } from '../../../migrate/source/source-upstream.ts';
 import { WRITABLE_AFTER_RESTART } from '../../../migrate/source/source-watch.ts';

@@ -8,7 +8,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { type BinlogsvrOptions, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import type { AppendValue } from '../../../binlogsvr/state/values.ts';
+import type { AppendValue } from '../../../binlogsvr/core/state/values.ts';
 
 const PROPOSE_MS_MAX = 30_000;
 

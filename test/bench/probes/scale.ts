@@ -2,7 +2,7 @@
  * Counts what a commit costs by cluster size and round trip. It runs in the simulator, so every machine gets the same.
  */
 import { parseArgs } from 'node:util';
-import { MEMBERS_MAX, VOTERS_MAX } from '../../../binlogsvr/state/membership.ts';
+import { MEMBERS_MAX, VOTERS_MAX } from '../../../binlogsvr/core/state/membership.ts';
 import { CalmWorld, type Costs, type Shape, type Work } from '../../sim/calm-world.ts';
 import { positive, positives } from '../flags.ts';
 import { table } from '../table.ts';

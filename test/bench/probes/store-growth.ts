@@ -16,9 +16,9 @@ import { parseArgs } from 'node:util';
 import { instanceId, makeBallot, nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { Prng } from '../../../base/prng.ts';
-import type { AcceptorRecord } from '../../../binlogsvr/paxos/types.ts';
-import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
-import type { OpenReport } from '../../../binlogsvr/store/store-port.ts';
+import type { AcceptorRecord } from '../../../binlogsvr/core/paxos/types.ts';
+import { SegmentLogStore } from '../../../binlogsvr/core/store/log-store.ts';
+import type { OpenReport } from '../../../binlogsvr/core/store/store-port.ts';
 
 const { values: flags } = parseArgs({
   options: {

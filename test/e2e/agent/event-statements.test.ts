@@ -6,7 +6,7 @@ import type { Connection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { readRecord, writeRecord } from '../../../agent/events/scheduler-record.ts';
 import { Prng } from '../../../base/prng.ts';
-import { afterDefinition, type DisabledEvents } from '../../../binlogsvr/state/disabled-events.ts';
+import { afterDefinition, type DisabledEvents } from '../../../binlogsvr/core/state/disabled-events.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { eventKey, identityOf } from '../../../mysql/binlog/event-statement.ts';
 import { quotedName } from '../../../mysql/sql/quoted-name.ts';

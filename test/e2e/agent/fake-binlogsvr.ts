@@ -4,10 +4,10 @@ import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { prefixHoles } from '../../../binlogsvr/api/prefix-holes.ts';
-import { memberStatus } from '../../../binlogsvr/state/membership.ts';
-import type { Applied } from '../../../binlogsvr/state/state-types.ts';
-import { knowsAllXa } from '../../../binlogsvr/state/unresolved-xa.ts';
-import type { LogValue } from '../../../binlogsvr/state/values.ts';
+import { memberStatus } from '../../../binlogsvr/core/state/membership.ts';
+import type { Applied } from '../../../binlogsvr/core/state/state-types.ts';
+import { knowsAllXa } from '../../../binlogsvr/core/state/unresolved-xa.ts';
+import type { LogValue } from '../../../binlogsvr/core/state/values.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,

@@ -3,7 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { LOG_VERSION } from '../../../binlogsvr/state/log-version.ts';
+import { LOG_VERSION } from '../../../binlogsvr/core/state/log-version.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { MYSQLD_START_BYTES } from '../../../base/disk-budget.ts';
 import { requireFreeDisk } from '../../../base/system/disk-space.ts';
-import { createBallast } from '../../../binlogsvr/store/ballast.ts';
+import { createBallast } from '../../../binlogsvr/core/store/ballast.ts';
 import { buildApp } from '../../../deploy/app-files.ts';
 import { lockAndMakeRoom } from '../../../node/disk/leftovers.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';

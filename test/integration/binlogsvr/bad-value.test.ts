@@ -10,11 +10,11 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
-import type { AppendValue } from '../../../binlogsvr/state/values.ts';
-import { statePath } from '../../../binlogsvr/store/directory.ts';
+import { LeaseService } from '../../../binlogsvr/core/lease/lease-service.ts';
+import type { AppendValue } from '../../../binlogsvr/core/state/values.ts';
+import { statePath } from '../../../binlogsvr/core/store/directory.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
-import { BALLOT_BYTE, damageEntry } from '../../unit/binlogsvr/store/log-store-support.ts';
+import { BALLOT_BYTE, damageEntry } from '../../unit/binlogsvr/core/store/log-store-support.ts';
 
 /**
  * Tests the repair of a value on three nodes with real gRPC and files. A bit of the value flips on node 2, while the

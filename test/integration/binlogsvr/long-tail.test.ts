@@ -1,7 +1,7 @@
 // Elections after a crash that left more of the log behind the saved state than one gRPC message can carry.
 
 import { expect, test, vi } from 'vitest';
-import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
+import { SegmentLogStore } from '../../../binlogsvr/core/store/log-store.ts';
 import { LongTail } from './long-tail.ts';
 
 test('Three candidates elect a master although each has 72 MiB of log behind its saved state.', async () => {

@@ -11,8 +11,8 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import type { ReplicatedLog } from '../../../binlogsvr/replicated-log.ts';
-import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
+import type { ReplicatedLog } from '../../../binlogsvr/core/replicated-log.ts';
+import { SegmentLogStore } from '../../../binlogsvr/core/store/log-store.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 

@@ -10,7 +10,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { LeaseTimes, NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, type BinlogsvrOptions, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import type { Applied } from '../../../binlogsvr/state/state-types.ts';
+import type { Applied } from '../../../binlogsvr/core/state/state-types.ts';
 import { ClusterClient } from '../../../cli/cluster-client.ts';
 import { RemoteMembers } from '../../../cli/member/access.ts';
 import { added, elected, joined, removed, replaced } from '../../../cli/member/goals.ts';

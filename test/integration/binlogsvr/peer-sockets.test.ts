@@ -13,7 +13,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress, Security } from '../../../base/topology.ts';
 import { startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/peers/peer-dial.ts';
+import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/core/peers/peer-dial.ts';
 import { type Authority, createAuthority, issue, loadAuthority, type Request } from '../../../node/pki/authority.ts';
 import { adminRequest, nodeRequest } from '../../../node/pki/certificates.ts';
 import { bearerOf } from '../../../proto/rpc-channel.ts';

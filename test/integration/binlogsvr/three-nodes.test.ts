@@ -12,7 +12,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { LeaseTimes, NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, type BinlogsvrOptions, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import type { Applied } from '../../../binlogsvr/state/state-types.ts';
+import type { Applied } from '../../../binlogsvr/core/state/state-types.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { AgentReport, BinlogsvrClient, View } from '../../../proto/binlogsvr-types.ts';
 import { replicaReport } from '../../support/fakes/agent-report.ts';

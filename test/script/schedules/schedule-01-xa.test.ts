@@ -4,7 +4,7 @@ import { attachStatements } from '../../../agent/mysqld/replica-channel.ts';
 import { XA_DOUBT_MS } from '../../../agent/mysqld/xa.ts';
 import { becomeReplica, recover } from '../../../agent/recovery/recovery.ts';
 import { promote } from '../../../agent/roles/promotion.ts';
-import type { AppendItem } from '../../../binlogsvr/state/values.ts';
+import type { AppendItem } from '../../../binlogsvr/core/state/values.ts';
 import type { World } from '../../unit/binlogsvr/log-world.ts';
 import { agentOf, type ScriptedAgent } from '../scripted-agent.ts';
 import { logged, T } from '../scripted-mysqld.ts';

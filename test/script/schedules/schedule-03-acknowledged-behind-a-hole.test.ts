@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Script } from '../../unit/binlogsvr/paxos/paxos-script.ts';
+import { Script } from '../../unit/binlogsvr/core/paxos/paxos-script.ts';
 import { without } from '../steps.ts';
 
 /*

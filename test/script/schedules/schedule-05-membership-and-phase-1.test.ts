@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { NO_BALLOT, nodeId } from '../../../base/brands.ts';
-import type { Input } from '../../../binlogsvr/paxos/types.ts';
-import { at, ballot, entry, from, Script, textOf } from '../../unit/binlogsvr/paxos/paxos-script.ts';
+import type { Input } from '../../../binlogsvr/core/paxos/types.ts';
+import { at, ballot, entry, from, Script, textOf } from '../../unit/binlogsvr/core/paxos/paxos-script.ts';
 import { without } from '../steps.ts';
 
 const changesVoters = (value: Uint8Array): boolean => textOf(value).startsWith('voters');

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { makeBallot, nodeId } from '../../../base/brands.ts';
-import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
+import { SegmentLogStore } from '../../../binlogsvr/core/store/log-store.ts';
+import { loseRecord, storeOptions, TempDir } from '../../unit/binlogsvr/core/store/log-store-support.ts';
+import { accepted, B1, promised } from '../../unit/binlogsvr/core/store/log-store-values.ts';
 import { UUID, type World } from '../../unit/binlogsvr/log-world.ts';
-import { loseRecord, storeOptions, TempDir } from '../../unit/binlogsvr/store/log-store-support.ts';
-import { accepted, B1, promised } from '../../unit/binlogsvr/store/log-store-values.ts';
 import { fate, mastered, takeOver, without } from '../steps.ts';
 
 /*

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { epochOf, nodeId } from '../../../base/brands.ts';
-import type { AppendValue } from '../../../binlogsvr/state/values.ts';
+import type { AppendValue } from '../../../binlogsvr/core/state/values.ts';
 import { UUID, type World } from '../../unit/binlogsvr/log-world.ts';
 import { fate, mastered, propose, takeOver, without } from '../steps.ts';
 

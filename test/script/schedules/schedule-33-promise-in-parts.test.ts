@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { NO_BALLOT, nodeId } from '../../../base/brands.ts';
-import { DEFAULT_BOUNDS } from '../../../binlogsvr/paxos/bounds.ts';
-import type { Message } from '../../../binlogsvr/paxos/types.ts';
-import { at, ballot, core, entry, from, Script, said } from '../../unit/binlogsvr/paxos/paxos-script.ts';
+import { DEFAULT_BOUNDS } from '../../../binlogsvr/core/paxos/bounds.ts';
+import type { Message } from '../../../binlogsvr/core/paxos/types.ts';
+import { at, ballot, core, entry, from, Script, said } from '../../unit/binlogsvr/core/paxos/paxos-script.ts';
 import { without } from '../steps.ts';
 
 /** A part holds two values of one letter each. */

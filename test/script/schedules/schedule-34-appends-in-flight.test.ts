@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { epochOf, nodeId } from '../../../base/brands.ts';
-import type { LogValue } from '../../../binlogsvr/state/values.ts';
+import type { LogValue } from '../../../binlogsvr/core/state/values.ts';
 import type { StreamItem } from '../../../mysql/binlog/transaction-stream.ts';
 import { appendStoreOf } from '../../../sync/append-store.ts';
 import { appendOf, UUID, type World } from '../../unit/binlogsvr/log-world.ts';

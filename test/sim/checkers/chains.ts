@@ -1,7 +1,7 @@
 // Follows the transactions that each log applies, in a world where there may be several histories.
 
 import { crc32c } from '@node-rs/crc32';
-import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
+import type { Applied, ReplicatedState } from '../../../binlogsvr/core/state/state-types.ts';
 import { decodeEvents } from '../mysqld/storage/binlog-bytes.ts';
 import type { LogWatcher } from '../node.ts';
 import { type Check, checkOf } from './check.ts';

@@ -1,9 +1,9 @@
 // Checks that all nodes agree on the replicated log.
 
 import { crc32c } from '@node-rs/crc32';
-import { stateToJson } from '../../../binlogsvr/state/state-machine.ts';
-import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
-import type { LogValue } from '../../../binlogsvr/state/values.ts';
+import { stateToJson } from '../../../binlogsvr/core/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../../../binlogsvr/core/state/state-types.ts';
+import type { LogValue } from '../../../binlogsvr/core/state/values.ts';
 import { parseGtid } from '../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Check, checkOf } from './check.ts';

@@ -3,7 +3,7 @@
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
-import type { UpkeepPace } from '../../../binlogsvr/upkeep-pace.ts';
+import type { UpkeepPace } from '../../../binlogsvr/core/upkeep-pace.ts';
 import { Chains } from '../checkers/chains.ts';
 import { type Check, checkOf } from '../checkers/check.ts';
 import { homeOf, placeOf, type Site } from '../machine/addresses.ts';

@@ -2,9 +2,9 @@
 
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
-import { type Sighting, sightingOf } from '../../../binlogsvr/history/copy-check.ts';
-import type { StoreName } from '../../../binlogsvr/state/store-name.ts';
-import type { PeerAddress } from '../../../binlogsvr/state/values.ts';
+import { type Sighting, sightingOf } from '../../../binlogsvr/core/history/copy-check.ts';
+import type { StoreName } from '../../../binlogsvr/core/state/store-name.ts';
+import type { PeerAddress } from '../../../binlogsvr/core/state/values.ts';
 import { DEFAULT_RECLONE_POLICY, type RecloneJournal, type ReclonePolicy } from '../../../mysqld/clone/reclone-plan.ts';
 import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 import type { MemoryDisk } from '../../support/fakes/memory-store.ts';

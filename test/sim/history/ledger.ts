@@ -1,6 +1,6 @@
 // Knows which commits were acknowledged, on which disks they are, and which the operator has given up.
 
-import { decodeValue, isAppend } from '../../../binlogsvr/state/value-codec.ts';
+import { decodeValue, isAppend } from '../../../binlogsvr/core/state/value-codec.ts';
 import type { MemoryDisk } from '../../support/fakes/memory-store.ts';
 import { type Check, checkOf } from '../checkers/check.ts';
 import { decodeEvents } from '../mysqld/storage/binlog-bytes.ts';

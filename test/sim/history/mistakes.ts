@@ -1,7 +1,7 @@
 // What the operator of the world `history` does to the disks and the cluster.
 
 import type { Prng } from '../../../base/prng.ts';
-import { votersOf } from '../../../binlogsvr/state/membership.ts';
+import { votersOf } from '../../../binlogsvr/core/state/membership.ts';
 import { type Host, type Part, POISON, type Volume } from './host.ts';
 import { keysBesideLog, keysInUse, keysOn } from './ledger.ts';
 import { CALL_MS, type Stage } from './stage.ts';

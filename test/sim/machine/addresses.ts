@@ -2,7 +2,7 @@
 
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
-import type { PeerAddress } from '../../../binlogsvr/state/values.ts';
+import type { PeerAddress } from '../../../binlogsvr/core/state/values.ts';
 
 /** Where a node runs, and where its configuration has each node. A host has the number of its node, unless it is a copy's. */
 export type Site = Readonly<{ place: NodeId; configured: (node: NodeId) => NodeId }>;

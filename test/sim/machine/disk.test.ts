@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { type Ballot, instanceId, nodeId } from '../../../base/brands.ts';
 import { switchOff } from '../../../base/rules.ts';
-import type { AcceptorRecord } from '../../../binlogsvr/paxos/types.ts';
+import type { AcceptorRecord } from '../../../binlogsvr/core/paxos/types.ts';
 import { Tally } from '../tally.ts';
 import { SimDisk } from './disk.ts';
 import { Kernel } from './kernel.ts';

@@ -4,7 +4,7 @@ import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { Prng } from '../../../base/prng.ts';
 import { ruleHolds } from '../../../base/rules.ts';
-import { type OpenReport, PURGE_MARGIN } from '../../../binlogsvr/store/store-port.ts';
+import { type OpenReport, PURGE_MARGIN } from '../../../binlogsvr/core/store/store-port.ts';
 import { type Device, MemoryDisk, MemoryLogStore } from '../../support/fakes/memory-store.ts';
 import type { Tally } from '../tally.ts';
 import type { Kernel } from './kernel.ts';

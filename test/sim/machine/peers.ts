@@ -1,7 +1,7 @@
-// The simulated transport between binlogsvrs, which replaces binlogsvr/peers/peers.ts.
+// The simulated transport between binlogsvrs, which replaces binlogsvr/core/peers/peers.ts.
 
 import type { NodeId } from '../../../base/brands.ts';
-import { fromWire, toWire, type WireMessage } from '../../../binlogsvr/peers/peer-codec.ts';
+import { fromWire, toWire, type WireMessage } from '../../../binlogsvr/core/peers/peer-codec.ts';
 import {
   type PeerHandler,
   type PeerHello,
@@ -11,8 +11,8 @@ import {
   type Refusal,
   staysBehindBulk,
   valueBytesOf,
-} from '../../../binlogsvr/peers/peer-transport.ts';
-import type { ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
+} from '../../../binlogsvr/core/peers/peer-transport.ts';
+import type { ReplicatedState } from '../../../binlogsvr/core/state/state-types.ts';
 import { homeOf, placeOf } from './addresses.ts';
 import type { SimNetwork } from './network.ts';
 import type { SimProcess } from './process.ts';

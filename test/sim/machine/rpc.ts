@@ -6,8 +6,8 @@ import type { Prng } from '../../../base/prng.ts';
 import { lastCommits } from '../../../binlogsvr/api/last-commits.ts';
 import { prefixHoles } from '../../../binlogsvr/api/prefix-holes.ts';
 import { TailComparison } from '../../../binlogsvr/api/tail-compare.ts';
+import type { LogValue } from '../../../binlogsvr/core/state/values.ts';
 import type { NodeServices } from '../../../binlogsvr/node-services.ts';
-import type { LogValue } from '../../../binlogsvr/state/values.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,

@@ -1,13 +1,13 @@
 // One direction of a connection over a link of limited bandwidth.
 
-import type { WireMessage } from '../../../binlogsvr/peers/peer-codec.ts';
-import { type FrameCall, PeerStream } from '../../../binlogsvr/peers/peer-stream.ts';
+import type { WireMessage } from '../../../binlogsvr/core/peers/peer-codec.ts';
+import { type FrameCall, PeerStream } from '../../../binlogsvr/core/peers/peer-stream.ts';
 import type { SimProcess } from './process.ts';
 
 /** A write returns when no more than this waits in the socket. */
 const SOCKET_BYTES = 256 * 1024;
 const MESSAGE_BYTES = 64;
-/** As in binlogsvr/peers/peers.ts, smaller messages may overtake larger ones in the send queue. */
+/** As in binlogsvr/core/peers/peers.ts, smaller messages may overtake larger ones in the send queue. */
 const SMALL_BYTES_MAX = 512;
 
 const ignore = (): void => {};

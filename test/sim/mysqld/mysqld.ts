@@ -1,7 +1,7 @@
 // The scripted mysqld process.
 
 import type { ProcessWork } from '../../../base/system/process-work.ts';
-import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
+import type { LogSource } from '../../../binlogsvr/core/log/log-source.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { BusyWriter } from '../../../mysqld/stalls/busy-writers.ts';
 import type { Kernel } from '../machine/kernel.ts';

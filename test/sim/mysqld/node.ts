@@ -2,7 +2,7 @@
 
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Prng } from '../../../base/prng.ts';
-import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
+import type { LogSource } from '../../../binlogsvr/core/log/log-source.ts';
 import { uuidFromBytes } from '../../../mysql/gtid/gtid.ts';
 import type { MysqldExit, MysqldProcess } from '../../../mysqld/mysqld-host.ts';
 import type { ConnectSource } from '../../../sync/source-connection.ts';

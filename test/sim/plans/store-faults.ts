@@ -68,7 +68,7 @@ export class StoreFaults {
 
 /**
  * Tells whether a node has recorded on disk that the victim's store got beyond the image
- * (binlogsvr/peers/peer-watermarks.ts).
+ * (binlogsvr/core/peers/peer-watermarks.ts).
  */
 function remembers({ disk }: SimNode, { id }: SimNode, { storeId, durableSeq }: DiskImage): boolean {
   const json = disk.memory.meta.get('peer-floors');

@@ -1,9 +1,9 @@
 // Decides how a world purges its log, how large its promises may be and which store faults it has.
 
 import { Prng } from '../../../base/prng.ts';
-import type { PurgePolicy } from '../../../binlogsvr/log/purge-policy.ts';
-import { DEFAULT_BOUNDS, type PaxosBounds } from '../../../binlogsvr/paxos/bounds.ts';
-import type { UpkeepPace } from '../../../binlogsvr/upkeep-pace.ts';
+import type { PurgePolicy } from '../../../binlogsvr/core/log/purge-policy.ts';
+import { DEFAULT_BOUNDS, type PaxosBounds } from '../../../binlogsvr/core/paxos/bounds.ts';
+import type { UpkeepPace } from '../../../binlogsvr/core/upkeep-pace.ts';
 import { STORE_FAULTS } from './store-faults.ts';
 
 /** Work that takes minutes or hours in production must happen within the few seconds of a seed. */

@@ -1,6 +1,6 @@
 // Watches the switchovers, statements and clones of the world `proof`, and tells them to its checker.
 
-import { loggedCheck } from '../../../binlogsvr/state/check-rule.ts';
+import { loggedCheck } from '../../../binlogsvr/core/state/check-rule.ts';
 import type { CloneHost } from '../../../mysqld/clone/clone-host.ts';
 import type { LogChecker, LoggedTransaction } from '../checkers/log.ts';
 import type { Order, TrueData } from '../checkers/true-data.ts';

@@ -1,9 +1,9 @@
 // The full world with statements that replicate wrongly, the product's background check, and its automatic repairs.
 
 import { isDeepStrictEqual } from 'node:util';
-import { loggedCheck } from '../../../binlogsvr/state/check-rule.ts';
-import { LOG_VERSION } from '../../../binlogsvr/state/log-version.ts';
-import { isElectable } from '../../../binlogsvr/state/membership.ts';
+import { loggedCheck } from '../../../binlogsvr/core/state/check-rule.ts';
+import { LOG_VERSION } from '../../../binlogsvr/core/state/log-version.ts';
+import { isElectable } from '../../../binlogsvr/core/state/membership.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../../mysqld/clone/reclone-plan.ts';
 import { type Check, checkOf } from '../checkers/check.ts';
 import { TrueData } from '../checkers/true-data.ts';

@@ -1,6 +1,6 @@
 // What the parts of the world `proof` share.
 
-import type { ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
+import type { ReplicatedState } from '../../../binlogsvr/core/state/state-types.ts';
 import type { Kernel } from '../machine/kernel.ts';
 import type { MysqldNode } from '../mysqld/node.ts';
 import type { SimNode } from '../node.ts';

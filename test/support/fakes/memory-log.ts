@@ -1,11 +1,11 @@
 import { epochOf, type InstanceId, instanceId, nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { formatDescriptionIn, type LogFile } from '../../../binlogsvr/log/applied-log.ts';
-import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
-import { apply, initialState } from '../../../binlogsvr/state/state-machine.ts';
-import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
-import { decodeValue, encodeValue } from '../../../binlogsvr/state/value-codec.ts';
-import type { LogValue } from '../../../binlogsvr/state/values.ts';
+import { formatDescriptionIn, type LogFile } from '../../../binlogsvr/core/log/applied-log.ts';
+import type { LogSource } from '../../../binlogsvr/core/log/log-source.ts';
+import { apply, initialState } from '../../../binlogsvr/core/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../../../binlogsvr/core/state/state-types.ts';
+import { decodeValue, encodeValue } from '../../../binlogsvr/core/state/value-codec.ts';
+import type { LogValue } from '../../../binlogsvr/core/state/values.ts';
 import type { StreamItem } from '../../../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { AppendResult, AppendStore, StoreState } from '../../../sync/append-store.ts';

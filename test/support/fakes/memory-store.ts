@@ -3,7 +3,7 @@
 import { type Ballot, type InstanceId, NO_BALLOT, type NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { invariant } from '../../../base/invariant.ts';
-import { type AcceptorRecord, CHOSEN_BALLOT, type Entry } from '../../../binlogsvr/paxos/types.ts';
+import { type AcceptorRecord, CHOSEN_BALLOT, type Entry } from '../../../binlogsvr/core/paxos/types.ts';
 import {
   firstRetained,
   type LogStore,
@@ -14,7 +14,7 @@ import {
   type Sample,
   type SavedState,
   type StoreIdentity,
-} from '../../../binlogsvr/store/store-port.ts';
+} from '../../../binlogsvr/core/store/store-port.ts';
 
 /** One reclaim() deletes at most this many instances. */
 const SLICE_INSTANCES = 64;

@@ -9,7 +9,7 @@ import {
   roomOf,
 } from '../../../base/disk-budget.ts';
 import { Prng } from '../../../base/prng.ts';
-import { DEFAULT_PURGE } from '../../../binlogsvr/log/purge-policy.ts';
+import { DEFAULT_PURGE } from '../../../binlogsvr/core/log/purge-policy.ts';
 
 const MIB = 2 ** 20;
 const space = (freeMib: number, sizeMib: number) => ({ freeBytes: freeMib * MIB, sizeBytes: sizeMib * MIB });

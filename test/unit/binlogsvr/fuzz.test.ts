@@ -2,14 +2,13 @@ import { expect, it } from 'vitest';
 import { type Ballot, epochOf, instanceId, nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { invariant } from '../../../base/invariant.ts';
-import { answerQuery } from '../../../binlogsvr/dump/dump-queries.ts';
-import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state/state-machine.ts';
-import { decodeValue, encodeValue } from '../../../binlogsvr/state/value-codec.ts';
-import { peekLeaseKey } from '../../../binlogsvr/state/value-peek.ts';
-import type { LogValue } from '../../../binlogsvr/state/values.ts';
-import { decodeIdentity, encodeIdentity } from '../../../binlogsvr/store/identity.ts';
-import { BLOCK_INSTANCES, decodeBlock, encodeBlock } from '../../../binlogsvr/store/index-format.ts';
-import { emptyCheckpoint, Ledger } from '../../../binlogsvr/store/ledger.ts';
+import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/core/state/state-machine.ts';
+import { decodeValue, encodeValue } from '../../../binlogsvr/core/state/value-codec.ts';
+import { peekLeaseKey } from '../../../binlogsvr/core/state/value-peek.ts';
+import type { LogValue } from '../../../binlogsvr/core/state/values.ts';
+import { decodeIdentity, encodeIdentity } from '../../../binlogsvr/core/store/identity.ts';
+import { BLOCK_INSTANCES, decodeBlock, encodeBlock } from '../../../binlogsvr/core/store/index-format.ts';
+import { emptyCheckpoint, Ledger } from '../../../binlogsvr/core/store/ledger.ts';
 import {
   decodeCheckpoint,
   decodeEntry,
@@ -17,10 +16,17 @@ import {
   decodeLegacyBlock,
   encodeLogKey,
   RECORD_CLASS,
-} from '../../../binlogsvr/store/migration/legacy-records.ts';
-import { GroupReplay } from '../../../binlogsvr/store/replay.ts';
-import { type Content, encodeGroup, groupBytes, KIND, parseSegment } from '../../../binlogsvr/store/segment-format.ts';
-import { FIRST_PLACE } from '../../../binlogsvr/store/segment-writer.ts';
+} from '../../../binlogsvr/core/store/migration/legacy-records.ts';
+import { GroupReplay } from '../../../binlogsvr/core/store/replay.ts';
+import {
+  type Content,
+  encodeGroup,
+  groupBytes,
+  KIND,
+  parseSegment,
+} from '../../../binlogsvr/core/store/segment-format.ts';
+import { FIRST_PLACE } from '../../../binlogsvr/core/store/segment-writer.ts';
+import { answerQuery } from '../../../binlogsvr/dump/dump-queries.ts';
 import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { parseNodeConfig } from '../../../node/config/config.ts';
@@ -32,7 +38,7 @@ import {
   encodeJournal,
   encodeLegacyBlock,
 } from '../../support/fixtures/legacy-store.ts';
-import { decodeMessages, encodeMessage, MESSAGES } from './peers/peer-messages.ts';
+import { decodeMessages, encodeMessage, MESSAGES } from './core/peers/peer-messages.ts';
 
 const GTID = '3e11fa47-71ca-11e1-9e33-c80aa9429562:7';
 const event = Buffer.alloc(40, 1);

@@ -6,8 +6,8 @@ import { type InstanceId, type MonoMs, monoMs, type NodeId, nodeId } from '../..
 import { type Clock, silentLogger } from '../../../base/ports.ts';
 import { Prng } from '../../../base/prng.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
-import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
-import { DEFAULT_PURGE, type PurgePolicy } from '../../../binlogsvr/log/purge-policy.ts';
+import { LeaseService } from '../../../binlogsvr/core/lease/lease-service.ts';
+import { DEFAULT_PURGE, type PurgePolicy } from '../../../binlogsvr/core/log/purge-policy.ts';
 import type {
   PeerHandler,
   PeerHello,
@@ -15,11 +15,11 @@ import type {
   PeerMessage,
   PeerTransport,
   Software,
-} from '../../../binlogsvr/peers/peer-transport.ts';
-import { ReplicatedLog } from '../../../binlogsvr/replicated-log.ts';
-import type { Applied } from '../../../binlogsvr/state/state-types.ts';
-import { decodeValue } from '../../../binlogsvr/state/value-codec.ts';
-import type { AppendValue, LogValue } from '../../../binlogsvr/state/values.ts';
+} from '../../../binlogsvr/core/peers/peer-transport.ts';
+import { ReplicatedLog } from '../../../binlogsvr/core/replicated-log.ts';
+import type { Applied } from '../../../binlogsvr/core/state/state-types.ts';
+import { decodeValue } from '../../../binlogsvr/core/state/value-codec.ts';
+import type { AppendValue, LogValue } from '../../../binlogsvr/core/state/values.ts';
 import { MemoryDisk, MemoryLogStore } from '../../support/fakes/memory-store.ts';
 
 const STEP_MS = 5;

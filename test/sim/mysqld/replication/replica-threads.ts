@@ -3,8 +3,8 @@
 import { LinkedAbort } from '../../../../base/async.ts';
 import { reasonOf } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
+import type { LogSource } from '../../../../binlogsvr/core/log/log-source.ts';
 import { DumpFeed, type OnChange, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
-import type { LogSource } from '../../../../binlogsvr/log/log-source.ts';
 import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
 import { TransactionAssembler } from '../../../../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';

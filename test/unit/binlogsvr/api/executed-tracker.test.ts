@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { instanceId, monoMs } from '../../../../base/brands.ts';
 import { ExecutedTracker, TRACKED_MAX } from '../../../../binlogsvr/api/executed-tracker.ts';
-import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
-import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
+import { initialState } from '../../../../binlogsvr/core/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../../../../binlogsvr/core/state/state-types.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { UUID } from '../log-world.ts';
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { epochOf } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { PreparedXaWatch, XA_ABANDONED_MS, XA_NAMED_MAX } from '../../../../binlogsvr/api/prepared-xa.ts';
-import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
+import type { AppendItem } from '../../../../binlogsvr/core/state/values.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';

@@ -4,7 +4,7 @@ import type { Clock } from '../../../../base/ports.ts';
 import { VIEW_EVERY_MS } from '../../../../base/timing.ts';
 import { buildView, differsUrgently, type ViewFacts } from '../../../../binlogsvr/api/view.ts';
 import { DEFERRED_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
-import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
+import { initialState } from '../../../../binlogsvr/core/state/state-machine.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { serviceClass } from '../../../../proto/loader.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
+import { LogListeners } from '../../../../binlogsvr/core/log-listeners.ts';
 import { BATCH_BYTES_MAX } from '../../../../binlogsvr/dump/batcher.ts';
 import { BATCH_EVERY_MS, type OnChange, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
-import { LogListeners } from '../../../../binlogsvr/log-listeners.ts';
 import { batchHoles, markerUuid } from '../../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { without } from '../../../script/steps.ts';

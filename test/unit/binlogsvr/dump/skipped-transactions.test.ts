@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
 import { switchOff } from '../../../../base/rules.ts';
-import { apply, stateFromJson, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
-import { decodeValue, encodeValue } from '../../../../binlogsvr/state/value-codec.ts';
+import { apply, stateFromJson, stateToJson } from '../../../../binlogsvr/core/state/state-machine.ts';
+import { decodeValue, encodeValue } from '../../../../binlogsvr/core/state/value-codec.ts';
 import { RowLog, UUID, unitsOf } from './row-log.ts';
 
 const epoch = epochOf(1);

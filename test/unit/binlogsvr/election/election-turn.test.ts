@@ -1,6 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
 import { PREFER_MS, SUCCESSOR_LAG_MS_MAX } from '../../../../base/timing.ts';
+import { chooseSuccessor, SUCCESSOR_LAG_MAX } from '../../../../binlogsvr/core/lease/successor.ts';
+import { initialState } from '../../../../binlogsvr/core/state/state-machine.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/core/state/state-types.ts';
+import type { Member } from '../../../../binlogsvr/core/state/values.ts';
 import {
   ElectionTurn,
   LAST_MASTER_FIRST_MS,
@@ -8,10 +12,6 @@ import {
   TRUSTED_FIRST_MS,
   type TurnFacts,
 } from '../../../../binlogsvr/election/election-turn.ts';
-import { chooseSuccessor, SUCCESSOR_LAG_MAX } from '../../../../binlogsvr/election/successor.ts';
-import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
-import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
-import type { Member } from '../../../../binlogsvr/state/values.ts';
 import { without } from '../../../script/steps.ts';
 import { suspectsOf } from '../../../support/fakes/check-states.ts';
 

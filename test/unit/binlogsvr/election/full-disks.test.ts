@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
+import { initialState } from '../../../../binlogsvr/core/state/state-machine.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/core/state/state-types.ts';
 import { FullDisks } from '../../../../binlogsvr/election/full-disks.ts';
-import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
-import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import { replicaReport } from '../../../support/fakes/agent-report.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 

@@ -3,13 +3,13 @@ import { epochOf, type InstanceId, instanceId, monoMs, type NodeId, nodeId } fro
 import type { RepairVerdict } from '../../../../base/check/repair-verdict.ts';
 import type { Suspect } from '../../../../base/check/trust.ts';
 import { type Clock, silentLogger } from '../../../../base/ports.ts';
+import { initialState } from '../../../../binlogsvr/core/state/state-machine.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/core/state/state-types.ts';
 import { Drainer } from '../../../../binlogsvr/drain/drainer.ts';
 import { ElectionTurn } from '../../../../binlogsvr/election/election-turn.ts';
 import { Succession } from '../../../../binlogsvr/election/succession.ts';
 import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
 import { ProofDesk } from '../../../../binlogsvr/proof/proof-desk.ts';
-import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
-import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
 import { without } from '../../../script/steps.ts';
 import { checkJson, suspectsOf } from '../../../support/fakes/check-states.ts';

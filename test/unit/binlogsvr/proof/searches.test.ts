@@ -4,10 +4,10 @@ import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/core/state/state-types.ts';
 import { DefinitionSearch } from '../../../../binlogsvr/proof/definition-search.ts';
 import type { Source } from '../../../../binlogsvr/proof/logged-parts.ts';
 import { writersOf } from '../../../../binlogsvr/proof/writer-search.ts';
-import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import { EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 

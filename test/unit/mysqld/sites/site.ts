@@ -1,10 +1,10 @@
 // One site of the seeded world: a cluster with the real apply rules, or a MySQL server without any.
 
 import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
-import { LOG_VERSION } from '../../../../binlogsvr/state/log-version.ts';
-import { apply, initialState } from '../../../../binlogsvr/state/state-machine.ts';
-import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
-import type { LogValue } from '../../../../binlogsvr/state/values.ts';
+import { LOG_VERSION } from '../../../../binlogsvr/core/state/log-version.ts';
+import { apply, initialState } from '../../../../binlogsvr/core/state/state-machine.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/core/state/state-types.ts';
+import type { LogValue } from '../../../../binlogsvr/core/state/values.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { type SiteFacts, siteFactsOf } from '../../../../mysqld/site-facts.ts';

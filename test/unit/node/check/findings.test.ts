@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { differingFrom, type Finding, type Groups } from '../../../../base/check/check-state.ts';
 import { Prng } from '../../../../base/prng.ts';
-import { CHECK_CHARS_MAX } from '../../../../binlogsvr/state/check-rule.ts';
+import { CHECK_CHARS_MAX } from '../../../../binlogsvr/core/state/check-rule.ts';
 import { groupsOf } from '../../../../compare/compare.ts';
 import { FINDINGS_MAX, withClone, withMembers, withMismatch, withOutcome } from '../../../../node/check/findings.ts';
 import { checkJson, findingOf } from '../../../support/fakes/check-states.ts';

@@ -7,8 +7,8 @@ import { type CheckState, checkStateOf } from '../../../../base/check/check-stat
 import { provedUpTo } from '../../../../base/check/proof.ts';
 import { repairVerdict } from '../../../../base/check/repair-verdict.ts';
 import { silentLogger } from '../../../../base/ports.ts';
+import { judgeCheck } from '../../../../binlogsvr/core/state/check-rule.ts';
 import { ProofDesk } from '../../../../binlogsvr/proof/proof-desk.ts';
-import { judgeCheck } from '../../../../binlogsvr/state/check-rule.ts';
 import { drive, type RunOptions } from '../../../../node/check/run-check.ts';
 import { checkConfigOf, checkSchema } from '../../../../node/config/check-schema.ts';
 import type { LoggedStatement } from '../../../../proto/binlogsvr-types.ts';

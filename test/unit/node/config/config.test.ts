@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { DEFAULT_FLOW } from '../../../../base/flow-policy.ts';
 import { isLoopback } from '../../../../base/topology.ts';
-import { DEFAULT_PURGE } from '../../../../binlogsvr/log/purge-policy.ts';
+import { DEFAULT_PURGE } from '../../../../binlogsvr/core/log/purge-policy.ts';
 import { parseNodeConfig, readNodeConfig } from '../../../../node/config/config.ts';
 import { configChecksum } from '../../../../node/config/config-checksum.ts';
 import { defaultWorkers } from '../../../../node/config/config-derived.ts';

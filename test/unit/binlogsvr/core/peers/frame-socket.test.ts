@@ -1,0 +1,87 @@
+// Tests how frames travel over a plain socket.
+
+import { once } from 'node:events';
+import { duplexPair } from 'node:stream';
+import { expect, test } from 'vitest';
+import { Prng } from '../../../../../base/prng.ts';
+import { FrameSocket, RecordReader, recordOf } from '../../../../../binlogsvr/core/peers/frame-socket.ts';
+import { fromWire, toWire } from '../../../../../binlogsvr/core/peers/peer-codec.ts';
+import { HandClock } from '../../../../support/fakes/hand-clock.ts';
+import { MESSAGES } from './peer-messages.ts';
+
+/** A pair of streams in memory has delivered everything by then. */
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+function listenTo(socket: FrameSocket) {
+  const heard = { messages: [] as unknown[], errors: [] as string[] };
+  socket.on('data', ({ messages }) => heard.messages.push(...messages.map(fromWire)));
+  socket.on('error', ({ message }) => heard.errors.push(message));
+  return heard;
+}
+
+test('Records arrive whole, however the stream is cut.', () => {
+  for (let seed = 1; seed <= 200; seed += 1) {
+    const random = new Prng(seed);
+    const bodies = Array.from({ length: 20 }, () => Buffer.from(random.bytes(random.pick([0, 1, 3, 4, 5, 300]))));
+    const stream = Buffer.concat(bodies.map(recordOf));
+    const reader = new RecordReader();
+    const read = [];
+    for (let at = 0; at < stream.length;) {
+      const end = at + 1 + random.below(random.pick([2, 9, 700]));
+      reader.push(stream.subarray(at, end));
+      for (let body = reader.next(); body !== null; body = reader.next()) read.push(body);
+      at = end;
+    }
+    expect(read, `seed ${seed}`).toEqual(bodies);
+  }
+});
+
+test('Every kind of message arrives as it was sent.', async () => {
+  const [theirs, ours] = duplexPair();
+  const sender = new FrameSocket(theirs);
+  const heard = listenTo(new FrameSocket(ours));
+  for (const message of MESSAGES) await new Promise((done) => sender.write({ messages: [toWire(message)] }, done));
+  await nextTurn();
+  expect(heard).toEqual({ messages: MESSAGES, errors: [] });
+});
+
+test('A frame that is too long is refused before its bytes arrive.', async () => {
+  const [theirs, ours] = duplexPair();
+  const failed = once(new FrameSocket(ours), 'error');
+  theirs.write(Buffer.from([0x04, 0, 0, 1]));
+  expect((await failed)[0].message).toBe('the peer has announced a frame of 67108865 bytes');
+  expect(ours.destroyed).toBe(true);
+});
+
+test('Random records either decode or end the connection with one error.', async () => {
+  let refused = 0;
+  for (let seed = 1; seed <= 300; seed += 1) {
+    const random = new Prng(seed);
+    const [theirs, ours] = duplexPair();
+    let errors = 0;
+    new FrameSocket(ours).on('error', () => errors++);
+    theirs.write(Buffer.concat([1, 2, 3].map(() => recordOf(random.bytes(random.below(12))))));
+    await nextTurn();
+    expect(errors, `seed ${seed}`).toBe(Number(ours.destroyed));
+    refused += errors;
+    ours.destroy();
+  }
+  expect(refused).toBeGreaterThan(200);
+});
+
+test('An idle peer stays connected, and a silent one is dropped.', async () => {
+  const clock = new HandClock();
+  const [idle] = duplexPair().map((side) => listenTo(new FrameSocket(side, clock)));
+  const silent = listenTo(new FrameSocket(duplexPair()[0], clock));
+  const pass = async (ms: number) => {
+    for (let left = ms; left > 0; left -= 100) {
+      await clock.pass(100);
+      await nextTurn();
+    }
+  };
+  await pass(2_000);
+  expect(silent.errors).toEqual([]);
+  await pass(10_000);
+  expect(silent.errors).toEqual(['the peer has sent nothing for 2000 ms']);
+  expect(idle).toEqual({ messages: [], errors: [] });
+});
