@@ -1,5 +1,5 @@
 /**
- * A MySQL server that can be run. node/install/mysql-provision.ts finds it, and the agent runs it. An unpacked server
+ * A MySQL server that can be run. config/install/mysql-provision.ts finds it, and the agent runs it. An unpacked server
  * runs through its own dynamic loader, so each program is an argv prefix rather than a path.
  */
 export type MysqlInstall = Readonly<{

@@ -1,7 +1,7 @@
 import { mkdirSync, statSync } from 'node:fs';
 import { enableCompileCache, flushCompileCache } from 'node:module';
 import { join } from 'node:path';
-import { defaultCacheDir } from '../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../config/install/cache-dir.ts';
 
 // This file caches compiled code on disk, so that PhxSQL's processes start faster.
 

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { shellWord } from '../base/text/wording.ts';
 import { DRAIN_MS_MAX } from '../base/timing.ts';
-import { parseDuration } from '../node/config/input/units.ts';
+import { parseDuration } from '../config/input/units.ts';
 
 /** The flags and value parsers that several commands share. */
 

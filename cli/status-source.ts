@@ -2,7 +2,7 @@ import type { NodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { nodeList, sentence } from '../base/text/wording.ts';
-import { readNodeConfig } from '../node/config/config.ts';
+import { readNodeConfig } from '../config/config.ts';
 import type { Reply } from '../node/status/reply.ts';
 import type { StatusSource } from '../node/status/status-collector.ts';
 import { certificateAdvice, whyUnknown } from '../node/status/unasked.ts';

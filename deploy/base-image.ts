@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { reasonOf } from '../base/errors.ts';
 import { runCommand } from '../base/system/run-command.ts';
-import { machineMirror } from '../node/install/machine-sources.ts';
+import { machineMirror } from '../config/install/machine-sources.ts';
 
 /**
  *   node deploy/base-image.ts [NAME]

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { reasonOf } from '../base/errors.ts';
 import { runCommand } from '../base/system/run-command.ts';
-import { unpackFromApt } from '../node/install/apt-unpack.ts';
-import { defaultCacheDir } from '../node/install/cache-dir.ts';
+import { unpackFromApt } from '../config/install/apt-unpack.ts';
+import { defaultCacheDir } from '../config/install/cache-dir.ts';
 
 /**
  *   node deploy/docker-compose.ts

@@ -1,6 +1,6 @@
 import { reasonOf } from '../base/errors.ts';
 import { farBehindWarning, isOlder, untestedSeriesWarning } from '../base/mysql-install.ts';
-import { probeBinary } from '../node/install/mysqld-probe.ts';
+import { probeBinary } from '../config/install/mysqld-probe.ts';
 
 /**
  *   node deploy/image-mysql.ts MYSQLD SERIES TARBALL

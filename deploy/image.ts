@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { reasonOf } from '../base/errors.ts';
-import { machineMirror } from '../node/install/machine-sources.ts';
+import { machineMirror } from '../config/install/machine-sources.ts';
 import { ROOT, run } from './app-files.ts';
 
 /**

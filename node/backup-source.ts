@@ -4,8 +4,8 @@ import type { BackupSource } from '../backup/create/clone.ts';
 import { awaitProof, chooseBackupDonor, type DonorCandidate } from '../backup/create/donor.ts';
 import { ownSuspicion } from '../base/check/trust.ts';
 import { systemClock } from '../base/system/system-clock.ts';
-import type { NodeConfig } from './config/config.ts';
-import { readMysqlInstall } from './node-dir.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { readMysqlInstall } from '../config/node-dir.ts';
 import { type Collected, StatusCollector, type StatusSource } from './status/status-collector.ts';
 
 const ASK_MS = 10_000;

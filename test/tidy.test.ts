@@ -33,7 +33,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   proto: ['base'],
   mysql: ['base'],
   mysqld: ['base', 'proto', 'mysql'],
-  deploy: ['base', 'node'],
+  deploy: ['base', 'config', 'node'],
   binlogsvr: ['base', 'proto', 'mysql'],
   agent: ['base', 'proto', 'mysql', 'mysqld'],
   sync: ['base', 'proto', 'mysql'],
@@ -41,8 +41,9 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   chaos: ['base'],
   backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'compare'],
   compare: ['base', 'proto', 'mysql', 'mysqld'],
-  node: ['base', 'proto', 'mysql', 'mysqld', 'compare', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
-  migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'compare', 'node'],
+  config: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'proxy', 'backup'],
+  node: ['base', 'proto', 'mysql', 'mysqld', 'compare', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup', 'config'],
+  migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'compare', 'config', 'node'],
   cli: [
     'base',
     'proto',
@@ -51,6 +52,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'chaos',
     'backup',
     'compare',
+    'config',
     'node',
     'migrate',
     'binlogsvr',
@@ -187,7 +189,7 @@ const noBarePattern: Rule = ({ text }) =>
 
 // --- background work -----------------------------------------------------------------------------------------------
 
-const OF_A_NODE = /^(agent|backup\/archive|base|binlogsvr|compare|mysqld|node|proto|proxy|sync)\/.*\.ts$/;
+const OF_A_NODE = /^(agent|backup\/archive|base|binlogsvr|compare|config|mysqld|node|proto|proxy|sync)\/.*\.ts$/;
 const MAY_BE_LOGGED = Object.values(LOGGED_FAILURES).flat();
 const MAY_LOOP = Object.values(OWN_LOOPS).flat();
 

@@ -10,6 +10,11 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
 import { runCommand } from '../../base/system/run-command.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import { checkMysqldSettings } from '../../config/install/config-check.ts';
+import { findMysqld } from '../../config/install/mysql-provision.ts';
+import { olderThanDataWarning } from '../../config/install/series-guard.ts';
+import { requireNoFaults } from '../../config/mysqld/validate.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import {
   type Fault,
@@ -32,11 +37,6 @@ import {
 } from '../../mysqld/host/offline/adopt-datadir.ts';
 import { initialiseArgs } from '../../mysqld/host/offline/datadir.ts';
 import { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
-import { requireNoFaults } from '../../node/config/mysqld/validate.ts';
-import { checkMysqldSettings } from '../../node/install/config-check.ts';
-import { findMysqld } from '../../node/install/mysql-provision.ts';
-import { olderThanDataWarning } from '../../node/install/series-guard.ts';
 import { NEW_NODE_BYTES } from '../../node/process/host-checks.ts';
 import { firstNode } from '../commands/cluster/init.ts';
 import { say } from '../output.ts';

@@ -2,7 +2,7 @@
 
 import { delay } from '../../base/async.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { clientOf } from '../cluster-client.ts';
 import { sourceOf } from '../status-source.ts';
 

@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import type { ElectionRule } from '../../proto/binlogsvr-types.ts';
 import { clusterAt } from '../cluster-client.ts';
 import { RemoteMembers } from '../member/access.ts';

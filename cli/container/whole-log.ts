@@ -11,11 +11,11 @@ import { apply, initialState, stateFromJson } from '../../binlogsvr/core/state/s
 import { decodeValue } from '../../binlogsvr/core/state/value-codec.ts';
 import { acceptorPath, amnesiaError } from '../../binlogsvr/core/store/directory.ts';
 import { SegmentLogStore } from '../../binlogsvr/core/store/log-store.ts';
+import { readSettingsRecord } from '../../config/mysqld/last-good.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { initialiseArgs } from '../../mysqld/host/offline/datadir.ts';
 import { OfflineServer, type OfflineServerOptions } from '../../mysqld/host/offline/offline-server.ts';
-import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { refusal } from './volumes.ts';
 
 export const STOP_CLEANLY = 'Start it if necessary, wait until it is healthy, and stop it with `docker stop -t 600`.';

@@ -3,10 +3,10 @@
 import { parseStopPoint } from '../../backup/archive/stop-point.ts';
 import { parseTargetUrl } from '../../backup/target/target-url.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { parseNodeConfig } from '../../node/config/config.ts';
-import { requireNoFaults, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
-import { SECRET_LENGTH_MIN } from '../../node/config/secret-file.ts';
-import { findMysqld } from '../../node/install/mysql-provision.ts';
+import { parseNodeConfig } from '../../config/config.ts';
+import { findMysqld } from '../../config/install/mysql-provision.ts';
+import { requireNoFaults, validateWithMysqld } from '../../config/mysqld/validate.ts';
+import { SECRET_LENGTH_MIN } from '../../config/secret-file.ts';
 import type { ReachOptions } from '../member/reach.ts';
 import { say } from '../output.ts';
 import type { Kubernetes, StatefulSet } from './api.ts';

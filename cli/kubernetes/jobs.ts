@@ -15,7 +15,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import type { TlsFiles } from '../../base/topology.ts';
-import { parseSecret } from '../../node/config/secret-file.ts';
+import { parseSecret } from '../../config/secret-file.ts';
 import type { StatusSource } from '../../node/status/status-collector.ts';
 import { ClusterClient, clientOf } from '../cluster-client.ts';
 import { RemoteMembers } from '../member/access.ts';

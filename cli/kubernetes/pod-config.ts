@@ -1,8 +1,8 @@
 // Writes the configuration of the node in a pod. The chart's `keys` container puts the secret files beside it.
 
 import { nodeId } from '../../base/brands.ts';
-import { renderNodeConfig } from '../../node/config/config-render.ts';
-import { HOST_TLS } from '../../node/pki/paths.ts';
+import { renderNodeConfig } from '../../config/config-render.ts';
+import { HOST_TLS } from '../../config/pki/paths.ts';
 import { withoutDistinctIds } from '../local/new-node-settings.ts';
 import { addressOf, FOUNDERS, idsUpTo, type Release } from './release.ts';
 

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { NodeAddress } from '../../base/topology.ts';
-import { DEFAULT_PORTS } from '../../node/config/config-schema.ts';
+import { DEFAULT_PORTS } from '../../config/config-schema.ts';
 import { POD_NODES_MAX } from '../../node/status/size-status.ts';
 
 /** It has no size, so a change of the size restarts no pod, and no pod can act on an old size. */

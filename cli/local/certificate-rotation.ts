@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { PhxError } from '../../base/errors.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
-import { createAuthority, DAY_MS, LEAF_DAYS } from '../../node/pki/authority.ts';
-import { caDirOf, caFileOf, caKeyFileOf, nodeFileOf } from '../../node/pki/paths.ts';
+import { createAuthority, DAY_MS, LEAF_DAYS } from '../../config/pki/authority.ts';
+import { caDirOf, caFileOf, caKeyFileOf, nodeFileOf } from '../../config/pki/paths.ts';
 import { certificatesIn } from '../../proto/tls-files.ts';
 import { provideClusterCertificates } from './cluster-certificates.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';

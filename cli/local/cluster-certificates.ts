@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../base/system/durable-file.ts';
-import type { Authority, Request } from '../../node/pki/authority.ts';
+import type { Authority, Request } from '../../config/pki/authority.ts';
 import {
   adminRequest,
   issueInto,
@@ -10,8 +10,15 @@ import {
   nodeRequest,
   provideAuthority,
   provideCertificate,
-} from '../../node/pki/certificates.ts';
-import { adminFileOf, caDirOf, caFileOf, hasAuthority, mysqlCertificateOf, nodeFileOf } from '../../node/pki/paths.ts';
+} from '../../config/pki/certificates.ts';
+import {
+  adminFileOf,
+  caDirOf,
+  caFileOf,
+  hasAuthority,
+  mysqlCertificateOf,
+  nodeFileOf,
+} from '../../config/pki/paths.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 
 export type ProvideOptions = Readonly<{

@@ -1,8 +1,8 @@
 /** Notices a cluster whose mysqlds all abort at startup, which some settings cause although they pass validation. */
 import { existsSync, readFileSync } from 'node:fs';
+import { readSettingsRecord } from '../../config/mysqld/last-good.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { complaintIn } from '../../mysqld/host/offline/mysqld-complaint.ts';
-import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 
 /** mysqld's "Aborting". */

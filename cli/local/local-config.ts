@@ -1,8 +1,8 @@
 /** Reads the configuration of a node on this machine, with what `phxsql config set` has set. */
 import { existsSync } from 'node:fs';
-import { configWithClusterSettings, readCachedSettings } from '../../node/config/cluster-wide.ts';
-import { type NodeConfig, readNodeConfig } from '../../node/config/config.ts';
-import { readSettingsFile } from '../../node/config/input/settings-file.ts';
+import { configWithClusterSettings, readCachedSettings } from '../../config/cluster-wide.ts';
+import { type NodeConfig, readNodeConfig } from '../../config/config.ts';
+import { readSettingsFile } from '../../config/input/settings-file.ts';
 import type { Where } from '../status-source.ts';
 import { absoluteDir, configFileOf, existingCluster } from './cluster-dir.ts';
 

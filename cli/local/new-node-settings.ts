@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { isLoopback } from '../../base/topology.ts';
-import { parseLenientToml, type Settings } from '../../node/config/input/lenient-toml.ts';
-import { isTable, parseSwitch } from '../../node/config/input/values.ts';
+import { parseLenientToml, type Settings } from '../../config/input/lenient-toml.ts';
+import { isTable, parseSwitch } from '../../config/input/values.ts';
 
 /** Adds a setting to a table, unless the user has given it. The user's last table stays the last in the file. */
 function withDefault(settings: Settings, table: string, key: string, value: unknown): Settings {

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { programArgs } from '../../node/entry.ts';
 import { openLog } from '../../node/files.ts';
 import { readLivePids } from '../../node/pids/pids-file.ts';

@@ -4,12 +4,12 @@ import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { PhxError } from '../../base/errors.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
+import { nodeConfigOf } from '../../config/config.ts';
+import { parseLenientToml, type Settings } from '../../config/input/lenient-toml.ts';
+import { parseSettingsFile, readSettingsFile, type SettingsFile } from '../../config/input/settings-file.ts';
+import { SECRET_LENGTH_MIN } from '../../config/secret-file.ts';
 import type { ServerSettings } from '../../mysqld/objects/server-objects.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
-import { nodeConfigOf } from '../../node/config/config.ts';
-import { parseLenientToml, type Settings } from '../../node/config/input/lenient-toml.ts';
-import { parseSettingsFile, readSettingsFile, type SettingsFile } from '../../node/config/input/settings-file.ts';
-import { SECRET_LENGTH_MIN } from '../../node/config/secret-file.ts';
 import { withoutDistinctIds } from './new-node-settings.ts';
 
 /** What phxsql writes into each node's file itself. */

@@ -1,6 +1,6 @@
 /** Generates docs/CONFIG.md and the example configuration from the schema. */
-import { ENVIRONMENT_OF, environmentName } from '../../node/config/config-env.ts';
-import { RELOADED } from '../../node/config/config-schema.ts';
+import { ENVIRONMENT_OF, environmentName } from '../../config/config-env.ts';
+import { RELOADED } from '../../config/config-schema.ts';
 import { type Setting, type Table, tables } from './settings.ts';
 
 /** Returns the text of docs/CONFIG.md, which is generated from the schema. */

@@ -1,6 +1,6 @@
 /** Lists the settings of the schema for the manual and for the example configuration. */
 import * as z from 'zod';
-import { fileSchema } from '../../node/config/config-schema.ts';
+import { fileSchema } from '../../config/config-schema.ts';
 
 /** One setting of the configuration file, as the schema has it. */
 export type Setting = Readonly<{

@@ -7,7 +7,7 @@ import { writeDurably } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { nodeList, shellWord } from '../../base/text/wording.ts';
-import { type JoinConfig, readNodeConfig } from '../../node/config/config.ts';
+import { type JoinConfig, readNodeConfig } from '../../config/config.ts';
 import { endAllOf } from '../../node/pids/end-all.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
 import type { ClusterClient } from '../cluster-client.ts';

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
-import { defaultCacheDir } from '../../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../../config/install/cache-dir.ts';
 import { until } from './poll.ts';
 import { type Login, sql } from './sql.ts';
 

@@ -7,6 +7,7 @@ import { silentLogger } from '../../base/ports.ts';
 import { scratchFolder } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { TemporaryFolder } from '../../base/system/temporary-folder.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { restoreRoot } from '../../mysqld/accounts/accounts.ts';
 import { initialiseArgs, initialiseDatadir } from '../../mysqld/host/offline/datadir.ts';
 import { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
@@ -14,8 +15,6 @@ import { installComponents, NO_SERVER_SETTINGS, type ServerSettings } from '../.
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { ddlArgs } from '../../mysqld/settings/statement-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-
-import type { NodeConfig } from '../../node/config/config.ts';
 import { ByteSession } from '../shared/byte-session.ts';
 
 /** Nothing has to survive a crash. */

@@ -1,12 +1,12 @@
 /** Says what a snapshot's data needs of a mysqld: its version, and the settings that carry over to the new cluster. */
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { variableName } from '../../config/input/option-names.ts';
+import { fixedSettingsIn } from '../../config/mysqld/fixed-settings.ts';
+import { readSettingsRecord } from '../../config/mysqld/last-good.ts';
 import { versionFault } from '../../mysqld/datadir/adoption.ts';
 import { seriesOfFile } from '../../mysqld/host/files/file-header.ts';
 import { dataVersion } from '../../mysqld/host/offline/adopt-datadir.ts';
-import { fixedSettingsIn } from '../../node/config/mysqld/fixed-settings.ts';
-import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
-import { variableName } from '../../node/config/mysqld/option-names.ts';
 import { comparedSettings } from '../copy/source-settings.ts';
 import type { FoundData } from './find-data.ts';
 

@@ -1,8 +1,8 @@
 /** Parses the URL with which an operator names the source of a standby cluster. */
 import { resolve } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { DEFAULT_PORTS } from '../../config/config-schema.ts';
 import { type Source, SSL_MODES } from '../../mysqld/standby-source.ts';
-import { DEFAULT_PORTS } from '../../node/config/config-schema.ts';
 
 export type Address = Source['addresses'][number];
 

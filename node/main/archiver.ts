@@ -29,11 +29,11 @@ import type { BackupMessage, BackupReport } from '../../base/messages/backup-rep
 import type { Logger } from '../../base/ports.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import type { BackupConfig } from '../../config/backup-schema.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import { givenConfig, LiveConfig } from '../../config/live-config.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import type { BackupConfig } from '../config/backup-schema.ts';
-import type { NodeConfig } from '../config/config.ts';
-import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { JournalFile } from '../journal/journal-file.ts';
 import { createLogger } from '../logger.ts';
 import { archiverSamples } from '../metrics/of-archiver.ts';

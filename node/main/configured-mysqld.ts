@@ -5,6 +5,9 @@ import { agentLogin } from '../../base/accounts.ts';
 import { runTask } from '../../base/background.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import { CALM_BEAT_MS } from '../../base/timing.ts';
+import { requireUnchangedSeries } from '../../config/install/series-guard.ts';
+import type { LiveConfig } from '../../config/live-config.ts';
+import { SettingsKeeper } from '../../config/mysqld/settings-keeper.ts';
 import { countExecuted } from '../../mysqld/applier/executed-count.ts';
 import { AdminConnection } from '../../mysqld/host/connections/admin-connection.ts';
 import type { Query } from '../../mysqld/mysqld-admin.ts';
@@ -14,9 +17,6 @@ import {
   UNLOGGED_SETTINGS_SQL,
   unloggedSettingsIn,
 } from '../../mysqld/settings/statement-settings.ts';
-import type { LiveConfig } from '../config/live-config.ts';
-import { SettingsKeeper } from '../config/mysqld/settings-keeper.ts';
-import { requireUnchangedSeries } from '../install/series-guard.ts';
 
 const STATEMENT_MS_MAX = 10_000;
 
@@ -83,7 +83,7 @@ export class ConfiguredMysqld extends LocalMysqld {
    * mysqld rejects some options before it opens its error log, and validation names the setting, so it is asked first.
    */
   async #whyNotStarted(tried: UserSettings): Promise<string> {
-    const { validateWithMysqld } = await import('../config/mysqld/validate.ts');
+    const { validateWithMysqld } = await import('../../config/mysqld/validate.ts');
     const verdict = await validateWithMysqld(this.#options.mysqlInstall, tried).catch(() => null);
     return verdict?.faults.join('; ') || (await this.complaint()) || `see ${this.errorLog}`;
   }

@@ -17,6 +17,7 @@ import type { Member } from '../../binlogsvr/core/state/values.ts';
 import type { DumpServerOptions } from '../../binlogsvr/dump/dump-session.ts';
 import { CATCH_UP_MS } from '../../binlogsvr/dump/dumped-log.ts';
 import { SnapshotHold } from '../../binlogsvr/dump/snapshot-hold.ts';
+import type { LiveConfig } from '../../config/live-config.ts';
 import type { SnapshotHoldRequest } from '../../mysql/source/relay-interface.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { siteFactsOf } from '../../mysqld/site-facts.ts';
@@ -25,7 +26,6 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { ToProxy } from '../../proxy/routing/view.ts';
 import { SourceRelay } from '../../proxy/source/source-relay.ts';
-import type { LiveConfig } from '../config/live-config.ts';
 import { splitOptions } from './proxy.ts';
 
 const HOLD_CALL_MS = CATCH_UP_MS + 1000;

@@ -6,7 +6,7 @@ import { dirname, join, sep } from 'node:path';
 import * as z from 'zod';
 import { reasonOf } from '../../base/errors.ts';
 import { syncDirectorySync, writeAtomically } from '../../base/system/durable-file.ts';
-import type { NodeConfig } from '../config/config.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { isFutureDay } from './lone-bootstrap.ts';
 
 /** This name is stored, and deploy/phxsql@.service makes the folder writable. */

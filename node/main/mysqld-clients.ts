@@ -2,13 +2,13 @@
 
 import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import type { Clients } from '../../binlogsvr/drain/drainer.ts';
+import type { LiveConfig } from '../../config/live-config.ts';
 import { MysqldSessions } from '../../mysql/mysqld-sessions.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { MemberStatus } from '../../proto/binlogsvr-types.ts';
 import { nodesOf } from '../../proto/member-nodes.ts';
 import type { ConnectSource } from '../../sync/source-connection.ts';
-import type { LiveConfig } from '../config/live-config.ts';
 import { askOwnMysqldOften } from './own-mysqld.ts';
 
 /** Writes wait meanwhile. The clients of a node that takes longer are named with the address of its proxy. */

@@ -1,5 +1,7 @@
 import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import { givenConfig, LiveConfig } from '../../config/live-config.ts';
 import { certificateFiles, mysqlCertificateFiles, namesCount } from '../../proto/tls-files.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { FromProxy, ProxyView, ToProxy } from '../../proxy/routing/view.ts';
@@ -7,8 +9,6 @@ import { LogPosition } from '../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
 import { type ProxyStats, type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../proxy/worker.ts';
-import type { NodeConfig } from '../config/config.ts';
-import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { createLogger } from '../logger.ts';
 import { proxySamples } from '../metrics/of-proxy.ts';
 import { inheritedSlot } from '../process/proxy-workers.ts';

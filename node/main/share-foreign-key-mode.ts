@@ -4,8 +4,8 @@ import { runTask } from '../../base/background.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { ReplicatedLog } from '../../binlogsvr/core/replicated-log.ts';
-import { changeToLoggedCascades } from '../config/mysqld/foreign-key-mode.ts';
-import { readSettingsRecord } from '../config/mysqld/last-good.ts';
+import { changeToLoggedCascades } from '../../config/mysqld/foreign-key-mode.ts';
+import { readSettingsRecord } from '../../config/mysqld/last-good.ts';
 
 const LOOK_EVERY_MS = 2_000;
 

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { HookName } from '../config/hook-names.ts';
+import type { HookName } from '../../config/hook-names.ts';
 import type { HookCall } from './hooks.ts';
 
 // This file runs the programs that `[hooks]` names.

@@ -1,6 +1,7 @@
 // Decides which hooks to call when the cluster changes. These are pure functions; hook-runner.ts runs the hooks.
+
+import type { HookName } from '../../config/hook-names.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
-import type { HookName } from '../config/hook-names.ts';
 
 /** One call of a hook. `facts` become environment variables, in addition to the cluster and the node. */
 export type HookCall = Readonly<{ hook: HookName; facts: Readonly<Record<string, string>> }>;

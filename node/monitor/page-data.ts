@@ -2,9 +2,9 @@
 
 import { dirname } from 'node:path';
 import { sentence, shellWord } from '../../base/text/wording.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ActivityNote } from '../../proto/binlogsvr-types.ts';
-import type { NodeConfig } from '../config/config.ts';
 import type { MergedEntry } from '../journal/merge.ts';
 import { backupText } from '../status/backup-status.ts';
 import { readerTable } from '../status/consumer-status.ts';

@@ -1,4 +1,4 @@
-import { type NodeConfig, readNodeConfig } from '../config/config.ts';
+import { type NodeConfig, readNodeConfig } from '../../config/config.ts';
 import { readLivePids } from '../pids/pids-file.ts';
 import { environmentOf } from '../pids/processes.ts';
 

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NodeConfig } from '../config/config.ts';
+import type { NodeConfig } from '../../config/config.ts';
 
 /**
  * An archiver creates this file, and removes it once it has released its hold on the log. So the hold also ends if

@@ -1,7 +1,7 @@
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { createSharedFile, type SharedSlot } from '../../proxy/split/consistency/table-locks.ts';
-import type { NodeConfig } from '../config/config.ts';
 import type { Command } from './launcher.ts';
 
 /** Tells a worker which slot of the shared file is its own. */

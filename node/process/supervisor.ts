@@ -12,10 +12,10 @@ import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/messages/ipc.t
 import { isFailingMessage } from '../../base/messages/ipc.ts';
 import { recordKillInStop } from '../../base/messages/shutdown.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import type { NodeConfig } from '../../config/config.ts';
+import type { ConfigMessage } from '../../config/live-config.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
 import { type ProxyView, phaseOf } from '../../proxy/routing/view.ts';
-import type { NodeConfig } from '../config/config.ts';
-import type { ConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage, type LevelMessage } from '../log-level.ts';
 import { isMeasureAnswer, isMeasureQuestion, type MeasureAnswer } from '../metrics/measures.ts';
 import { ProcessMeasures } from '../metrics/of-process.ts';

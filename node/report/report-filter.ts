@@ -3,7 +3,7 @@
  * searches for one. Text is left out unless it is known to be safe.
  */
 
-import type { ShownSetting } from '../config/config-shown.ts';
+import type { ShownSetting } from '../../config/config-shown.ts';
 import type { LogLine } from '../log-reader.ts';
 import type { Vocabulary } from './vocabulary.ts';
 

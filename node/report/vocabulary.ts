@@ -11,7 +11,7 @@ export type Vocabulary = Readonly<{ texts: readonly string[]; names: readonly st
 /** A package has no sources, so the build writes their vocabulary into this file beside the program. */
 export const VOCABULARY_FILE = 'vocabulary.json';
 
-const SOURCES = '{agent,backup,base,binlogsvr,cli,compare,mysql,mysqld,node,proto,proxy,sync}/**/*.ts';
+const SOURCES = '{agent,backup,base,binlogsvr,cli,compare,config,mysql,mysqld,node,proto,proxy,sync}/**/*.ts';
 
 export function ownVocabulary(): Vocabulary {
   if (!import.meta.url.endsWith('.ts'))

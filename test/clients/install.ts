@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { defaultCacheDir } from '../../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../../config/install/cache-dir.ts';
 
 const INSTALL_MS_MAX = 240_000;
 /** WordPress calls its own site and others while it installs. wordpress.php stops that, and so does this. */

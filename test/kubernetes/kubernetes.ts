@@ -7,7 +7,7 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dyingWithUs } from '../../base/system/run-command.ts';
-import { defaultCacheDir } from '../../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../../config/install/cache-dir.ts';
 import { startS3Server } from '../support/s3-server.ts';
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url));

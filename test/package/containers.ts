@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { machineMirror } from '../../node/install/machine-sources.ts';
+import { machineMirror } from '../../config/install/machine-sources.ts';
 import { eventually } from '../support/wait.ts';
 
 const IMAGE = 'phxsql-test-host';

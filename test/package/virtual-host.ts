@@ -5,8 +5,8 @@ import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:f
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { machineMirror } from '../../config/install/machine-sources.ts';
 import { run } from '../../deploy/app-files.ts';
-import { machineMirror } from '../../node/install/machine-sources.ts';
 import type { Said } from './containers.ts';
 
 /** qemu emulates the processor, so that the test also runs on a machine that is virtual itself. That is slow. */

@@ -4,9 +4,9 @@ import { hash } from 'node:crypto';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { passwordFileOf, planCluster, secretFileOf, writeCluster } from '../../cli/local/cluster-dir.ts';
-import { defaultCacheDir } from '../../node/install/cache-dir.ts';
-import { provideAuthority } from '../../node/pki/certificates.ts';
-import { caDirOf } from '../../node/pki/paths.ts';
+import { defaultCacheDir } from '../../config/install/cache-dir.ts';
+import { provideAuthority } from '../../config/pki/certificates.ts';
+import { caDirOf } from '../../config/pki/paths.ts';
 import { TEST_ROOT_PASSWORD } from './evidence/node-logs.ts';
 
 /**

@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { defaultCacheDir } from '../../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../../config/install/cache-dir.ts';
 import { nodeLogs } from './evidence/node-logs.ts';
 import { eventually } from './wait.ts';
 

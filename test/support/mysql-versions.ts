@@ -4,8 +4,8 @@ import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
-import { defaultCacheDir } from '../../node/install/cache-dir.ts';
-import { probeFolder } from '../../node/install/mysqld-probe.ts';
+import { defaultCacheDir } from '../../config/install/cache-dir.ts';
+import { probeFolder } from '../../config/install/mysqld-probe.ts';
 
 const INSTALL_MS_MAX = 300_000;
 

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { dyingWithUs } from '../../base/system/run-command.ts';
-import { defaultCacheDir } from '../../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../../config/install/cache-dir.ts';
 import { eventually } from './wait.ts';
 
 const HOST = '127.0.0.1';

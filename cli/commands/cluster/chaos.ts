@@ -6,9 +6,9 @@ import { type Summary, summarize, summaryText } from '../../../chaos/report/summ
 import { runChaos } from '../../../chaos/run/run.ts';
 import { kindsOf } from '../../../chaos/run/schedule.ts';
 import type { Consistency } from '../../../chaos/target/target.ts';
+import { readNodeConfig } from '../../../config/config.ts';
+import { readRootPassword } from '../../../config/old-secrets.ts';
 import { mysqlTls } from '../../../mysqld/host/connections/mysql-tls.ts';
-import { readNodeConfig } from '../../../node/config/config.ts';
-import { readRootPassword } from '../../../node/config/old-secrets.ts';
 import { version } from '../../../node/entry.ts';
 import { exitWith } from '../../exit.ts';
 import { interruptibly } from '../../interruption.ts';

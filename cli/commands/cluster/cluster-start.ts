@@ -8,11 +8,11 @@ import { farBehindWarning, type MysqlInstall } from '../../../base/mysql-install
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf, shellWord } from '../../../base/text/wording.ts';
+import { findMysqld, recordedMysqld } from '../../../config/install/mysql-provision.ts';
 import { adoptedFileOf } from '../../../mysqld/host/files/adopted-file.ts';
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { programArgs } from '../../../node/entry.ts';
 import { openLog } from '../../../node/files.ts';
-import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
 import { MARK } from '../../../node/pids/processes.ts';

@@ -1,15 +1,15 @@
 /** `phxsql config check`, `show`, `example` and `apply`: the commands for nodes' configuration files. */
 
 import { adviceOf, PhxError } from '../../../base/errors.ts';
-import { configWithClusterSettings, readCachedSettings } from '../../../node/config/cluster-wide.ts';
-import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
-import { configChecksum } from '../../../node/config/config-checksum.ts';
-import { faultsOfFiles } from '../../../node/config/config-files.ts';
-import { shownSettings, strayVariables } from '../../../node/config/config-shown.ts';
-import { ignoredInput } from '../../../node/config/ignored-input.ts';
-import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
-import { requireNoFaults, type Verdict } from '../../../node/config/mysqld/validate.ts';
-import { checkMysqldSettings, mysqlOfNode } from '../../../node/install/config-check.ts';
+import { configWithClusterSettings, readCachedSettings } from '../../../config/cluster-wide.ts';
+import { type NodeConfig, readNodeConfig } from '../../../config/config.ts';
+import { configChecksum } from '../../../config/config-checksum.ts';
+import { faultsOfFiles } from '../../../config/config-files.ts';
+import { shownSettings, strayVariables } from '../../../config/config-shown.ts';
+import { ignoredInput } from '../../../config/ignored-input.ts';
+import { readSettingsFile } from '../../../config/input/settings-file.ts';
+import { checkMysqldSettings, mysqlOfNode } from '../../../config/install/config-check.ts';
+import { requireNoFaults, type Verdict } from '../../../config/mysqld/validate.ts';
 import { environmentOfNode, readConfigOfNode } from '../../../node/process/config-of-node.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir, configFileOf, existingCluster } from '../../local/cluster-dir.ts';

@@ -1,14 +1,14 @@
 /** `phxsql import`: connects to the master as root, loads a dump, and prints progress and a report. */
 import { PhxError } from '../../../base/errors.ts';
 import { countOf, durationText } from '../../../base/text/wording.ts';
+import { findMysqld, recordedMysqld } from '../../../config/install/mysql-provision.ts';
+import { mysqlFileOfNode } from '../../../config/node-dir.ts';
 import { likenessOf, TrialServer } from '../../../migrate/copy/trial-server.ts';
 import type { Collations } from '../../../migrate/import/collations.ts';
 import { DumpFile } from '../../../migrate/import/dump-file.ts';
 import { checkDump, type ImportOptions, importDump } from '../../../migrate/import/import-dump.ts';
 import type { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { seriesOf } from '../../../mysql/series.ts';
-import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
-import { mysqlFileOfNode } from '../../../node/node-dir.ts';
 import { postponeInterruption } from '../../interruption.ts';
 import { localConfig } from '../../local/local-config.ts';
 import { print, printJson, say } from '../../output.ts';

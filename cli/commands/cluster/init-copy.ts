@@ -1,11 +1,11 @@
 /** `phxsql init --from-copy`: founds a cluster of its own with the data in a snapshot of another one. */
 
 import { resolve } from 'node:path';
+import { readNodeConfig } from '../../../config/config.ts';
 import { requireMysqlOf, settingsOf } from '../../../migrate/snapshot/data-settings.ts';
 import { type FoundData, findData, refuseOverlap } from '../../../migrate/snapshot/find-data.ts';
 import { snapshotNode } from '../../../migrate/snapshot/snapshot-node.ts';
 import { RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
-import { readNodeConfig } from '../../../node/config/config.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
 import { report, say } from '../../output.ts';
 import { whereFlag } from '../../program-flags.ts';

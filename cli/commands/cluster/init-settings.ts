@@ -1,9 +1,9 @@
 /** Combines the file of `phxsql init --settings` with what the first node's data needs. */
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import type { Settings } from '../../../config/input/lenient-toml.ts';
+import { requireNoFaults, validateWithMysqld } from '../../../config/mysqld/validate.ts';
 import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings.ts';
-import type { Settings } from '../../../node/config/input/lenient-toml.ts';
-import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { readGivenSettings } from '../../local/shared-settings.ts';
 import { say } from '../../output.ts';
 

@@ -1,7 +1,7 @@
 /** Declares `phxsql init`. */
 
 import type { Command } from 'commander';
-import { parseHostList } from '../../../node/config/input/hosts.ts';
+import { parseHostList } from '../../../config/input/hosts.ts';
 import { DEFAULT_DIR, portOffset } from '../../program-flags.ts';
 import { SetOption } from '../../set-option.ts';
 import type { InitOptions } from './init.ts';

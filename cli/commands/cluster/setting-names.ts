@@ -2,11 +2,11 @@
 
 import type { ClusterSetting } from '../../../base/cluster-settings.ts';
 import { PhxError } from '../../../base/errors.ts';
+import { RELOADED, settingTables } from '../../../config/config-schema.ts';
+import { MYSQLD_PREFIX, plainName, variableName } from '../../../config/input/option-names.ts';
+import { FIXED_NAMES } from '../../../config/mysqld/fixed-settings.ts';
+import { nearest } from '../../../config/nearest.ts';
 import { refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
-import { RELOADED, settingTables } from '../../../node/config/config-schema.ts';
-import { FIXED_NAMES } from '../../../node/config/mysqld/fixed-settings.ts';
-import { MYSQLD_PREFIX, plainName, variableName } from '../../../node/config/mysqld/option-names.ts';
-import { nearest } from '../../../node/config/nearest.ts';
 
 /** Hooks name programs of one host, and `chaos.allow` is each node's own consent, so they stay in the files. */
 const CLUSTER_WIDE: readonly string[] = [...RELOADED].filter((name) => !/^(hooks\.on_|chaos\.)/.test(name));

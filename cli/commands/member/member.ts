@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { PhxError } from '../../../base/errors.ts';
-import { type JoinConfig, type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
+import { type JoinConfig, type NodeConfig, readNodeConfig } from '../../../config/config.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import type { ElectionRule, MemberKind } from '../../../proto/binlogsvr-types.ts';

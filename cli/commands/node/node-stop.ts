@@ -2,7 +2,7 @@
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { shellWord } from '../../../base/text/wording.ts';
-import { readNodeConfig } from '../../../node/config/config.ts';
+import { readNodeConfig } from '../../../config/config.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { markOf, unitOf } from '../../../node/pids/processes.ts';
 import { isStopped, lacksVote } from '../../../node/status/nodes-to-start.ts';

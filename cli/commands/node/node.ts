@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
-import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
+import { type NodeConfig, readNodeConfig } from '../../../config/config.ts';
 import { lockAndMakeRoom } from '../../../node/disk/leftovers.ts';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';

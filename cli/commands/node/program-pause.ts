@@ -1,6 +1,6 @@
 /** Declares `phxsql pause` and `phxsql resume`. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { parseDuration } from '../../../node/config/input/units.ts';
+import { parseDuration } from '../../../config/input/units.ts';
 import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, withWhere } from '../../program-flags.ts';
 

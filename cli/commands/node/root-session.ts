@@ -1,9 +1,9 @@
 /** Opens a session as root on the read-write port, for commands that load data. */
 import { PhxError } from '../../../base/errors.ts';
+import { readPasswords } from '../../../config/secret-file.ts';
 import { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { mysqlTls } from '../../../mysqld/host/connections/mysql-tls.ts';
 import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
-import { readPasswords } from '../../../node/config/secret-file.ts';
 import { clusterAt } from '../../cluster-client.ts';
 import type { Where } from '../../status-source.ts';
 import { choosePort, filesOf } from './sql.ts';

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
+import { readNodeConfig } from '../../../config/config.ts';
 import { newProgress, ProgressFile } from '../../../node/check/progress.ts';
 import { Readers } from '../../../node/check/readers.ts';
 import { remedies, remedy } from '../../../node/check/remedy.ts';
@@ -16,7 +17,6 @@ import {
   type VerifyResult,
   warningText,
 } from '../../../node/check/run.ts';
-import { readNodeConfig } from '../../../node/config/config.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
 import { LostHistograms } from '../../lost-histograms.ts';

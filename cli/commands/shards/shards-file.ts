@@ -4,9 +4,9 @@ import { dirname, resolve } from 'node:path';
 import * as z from 'zod';
 import { PhxError } from '../../../base/errors.ts';
 import { readText } from '../../../base/system/text-file.ts';
-import { parseLenientToml, withLine } from '../../../node/config/input/lenient-toml.ts';
-import { describeIssue } from '../../../node/config/input/schema-faults.ts';
-import { nearest } from '../../../node/config/nearest.ts';
+import { parseLenientToml, withLine } from '../../../config/input/lenient-toml.ts';
+import { describeIssue } from '../../../config/input/schema-faults.ts';
+import { nearest } from '../../../config/nearest.ts';
 import { DEFAULT_DIR } from '../../program-flags.ts';
 import type { Where } from '../../status-source.ts';
 

@@ -7,7 +7,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { fileErrorText } from '../../../base/system/text-file.ts';
 import { addressText, countOf } from '../../../base/text/wording.ts';
-import { readPasswords } from '../../../node/config/secret-file.ts';
+import { readPasswords } from '../../../config/secret-file.ts';
 import { type ClusterStatus, takesWrites } from '../../../node/status/status.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { clientOf } from '../../cluster-client.ts';

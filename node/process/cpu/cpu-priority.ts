@@ -5,7 +5,7 @@ import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import type { NodePids } from '../../../base/messages/ipc.ts';
 import { childrenOf, renice, reniceTree } from '../../../base/system/nice.ts';
-import type { CpuPriority } from '../../config/server-schema.ts';
+import type { CpuPriority } from '../../../config/server-schema.ts';
 
 /** A thread that is this many nice levels ahead gets the share of about 70 others. */
 export const LOWERED_LEVELS = 19;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../../../config/install/cache-dir.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';

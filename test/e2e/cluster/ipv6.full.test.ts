@@ -3,7 +3,7 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { prepareCluster } from '../../../cli/local/cluster-prepare.ts';
-import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { findMysqld } from '../../../config/install/mysql-provision.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 

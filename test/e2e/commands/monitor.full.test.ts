@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { HOOK_NAMES } from '../../../node/config/hook-names.ts';
+import { HOOK_NAMES } from '../../../config/hook-names.ts';
 import { allPids } from '../../../node/pids/pids-file.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';

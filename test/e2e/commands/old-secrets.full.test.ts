@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { prepareCluster } from '../../../cli/local/cluster-prepare.ts';
-import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { findMysqld } from '../../../config/install/mysql-provision.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { FIRST_RELEASE, inHistory, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';

@@ -9,8 +9,8 @@ import { INTERNAL_ACCOUNTS, type InternalAccount, internalPassword, rpcToken } f
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.ts';
-import { createAuthority, issue, loadAuthority } from '../../../node/pki/authority.ts';
-import { mysqlRequest } from '../../../node/pki/certificates.ts';
+import { createAuthority, issue, loadAuthority } from '../../../config/pki/authority.ts';
+import { mysqlRequest } from '../../../config/pki/certificates.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';

@@ -3,8 +3,8 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { existingCluster } from '../../../cli/local/cluster-dir.ts';
-import { adminRequest, issueInto, readAuthority } from '../../../node/pki/certificates.ts';
-import { adminFileOf, caDirOf } from '../../../node/pki/paths.ts';
+import { adminRequest, issueInto, readAuthority } from '../../../config/pki/certificates.ts';
+import { adminFileOf, caDirOf } from '../../../config/pki/paths.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { StallingDisk } from '../../support/faults/stalling-disk.ts';
 import { eventually } from '../../support/wait.ts';

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { runCommand } from '../../../base/system/run-command.ts';
 import { shellWord } from '../../../base/text/wording.ts';
+import { machineMirror } from '../../../config/install/machine-sources.ts';
 import { ROOT } from '../../../deploy/app-files.ts';
 import { dockerCompose } from '../../../deploy/docker-compose.ts';
-import { machineMirror } from '../../../node/install/machine-sources.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { IMAGE } from '../../support/compose.ts';
 

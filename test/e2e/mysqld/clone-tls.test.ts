@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createAuthority, issue, loadAuthority, type PemPair } from '../../../node/pki/authority.ts';
-import { mysqlRequest } from '../../../node/pki/certificates.ts';
+import { createAuthority, issue, loadAuthority, type PemPair } from '../../../config/pki/authority.ts';
+import { mysqlRequest } from '../../../config/pki/certificates.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
 /**

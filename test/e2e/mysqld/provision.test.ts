@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
-import { provisionFromApt } from '../../../node/install/apt-mysql.ts';
-import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { provisionFromApt } from '../../../config/install/apt-mysql.ts';
+import { findMysqld } from '../../../config/install/mysql-provision.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -89,7 +89,7 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
       const resumed = join(dir, 'resumed');
       const archives = join(resumed, 'download', 'cache', 'archives');
       const script = `
-        import { provisionFromApt } from ${JSON.stringify(join(import.meta.dirname, '../../../node/install/apt-mysql.ts'))};
+        import { provisionFromApt } from ${JSON.stringify(join(import.meta.dirname, '../../../config/install/apt-mysql.ts'))};
         await provisionFromApt({ cacheDir: ${JSON.stringify(resumed)}, env: process.env, progress() {}, keyrings: [${JSON.stringify(OLD_KEY)}] });`;
       const child = spawn(process.execPath, ['--input-type=module-typescript', '-e', script], { env, stdio: 'ignore' });
       const ended = new Promise((resolve) => child.once('close', resolve));
@@ -118,7 +118,7 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
     mkdirSync(home, { mode: 0o777 });
     chmodSync(home, 0o777);
     const script = `
-      import { findMysqld } from ${JSON.stringify(join(import.meta.dirname, '../../../node/install/mysql-provision.ts'))};
+      import { findMysqld } from ${JSON.stringify(join(import.meta.dirname, '../../../config/install/mysql-provision.ts'))};
       const install = await findMysqld({ env: process.env, progress() {} });
       console.log(install.root);`;
     // Node and this checkout may lie in root's home, so the user may read everything. It gets no other right.

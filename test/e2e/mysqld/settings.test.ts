@@ -5,11 +5,11 @@ import { beforeAll, expect, test } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
+import { findMysqld } from '../../../config/install/mysql-provision.ts';
+import { fixedSettingFaults } from '../../../config/mysqld/fixed-settings.ts';
+import { unsafeSettings } from '../../../config/mysqld/unsafe-settings.ts';
+import { validateWithMysqld } from '../../../config/mysqld/validate.ts';
 import { initialiseDatadir } from '../../../mysqld/host/offline/datadir.ts';
-import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
-import { unsafeSettings } from '../../../node/config/mysqld/unsafe-settings.ts';
-import { validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
-import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { FULL } from '../../support/tier.ts';
 
 let install: MysqlInstall;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { probeFolder } from '../../../node/install/mysqld-probe.ts';
+import { probeFolder } from '../../../config/install/mysqld-probe.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';

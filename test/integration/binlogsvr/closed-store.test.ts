@@ -8,8 +8,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { openWhenPossible } from '../../../binlogsvr/api/closed-store.ts';
-import { createAuthority, issue, loadAuthority } from '../../../node/pki/authority.ts';
-import { nodeRequest } from '../../../node/pki/certificates.ts';
+import { createAuthority, issue, loadAuthority } from '../../../config/pki/authority.ts';
+import { nodeRequest } from '../../../config/pki/certificates.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 

@@ -14,8 +14,8 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { podConfig } from '../../../cli/kubernetes/pod-config.ts';
 import { addressOf, idsUpTo, readRelease, readRequest, serviceNames } from '../../../cli/kubernetes/release.ts';
+import { defaultCacheDir } from '../../../config/install/cache-dir.ts';
 import { version } from '../../../node/entry.ts';
-import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { FULL } from '../../support/tier.ts';
 
 const DEPLOY = new URL('../../../deploy/', import.meta.url).pathname;

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cut } from '../../../chaos/target/target.ts';
-import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
+import { defaultCacheDir } from '../../../config/install/cache-dir.ts';
 import { program } from '../cluster.ts';
 import { Hosts, type RunOptions, type Said } from '../hosts.ts';
 import { eventually } from '../wait.ts';

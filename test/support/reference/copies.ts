@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { passwordFileOf } from '../../../cli/local/cluster-dir.ts';
+import { defaultCacheDir } from '../../../config/install/cache-dir.ts';
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
-import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { runToEnd, TestCluster } from '../cluster.ts';
 import { TEST_ROOT_PASSWORD } from '../evidence/node-logs.ts';
 import { testMysqlInstall } from '../mysqld.ts';

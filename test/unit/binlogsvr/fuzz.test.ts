@@ -27,9 +27,9 @@ import {
 } from '../../../binlogsvr/core/store/segment-format.ts';
 import { FIRST_PLACE } from '../../../binlogsvr/core/store/segment-writer.ts';
 import { answerQuery } from '../../../binlogsvr/dump/dump-queries.ts';
+import { parseNodeConfig } from '../../../config/config.ts';
 import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { parseNodeConfig } from '../../../node/config/config.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';
 import type { FuzzTarget } from '../../fuzz/target.ts';
 import {

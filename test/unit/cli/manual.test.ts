@@ -4,9 +4,9 @@ import { cliManual } from '../../../cli/manual/cli-md.ts';
 import { configManual, exampleConfig } from '../../../cli/manual/config-md.ts';
 import { tables } from '../../../cli/manual/settings.ts';
 import { buildProgram } from '../../../cli/program.ts';
-import { parseNodeConfig } from '../../../node/config/config.ts';
-import { environmentName, withEnvironment } from '../../../node/config/config-env.ts';
-import { shownSettings, strayVariables } from '../../../node/config/config-shown.ts';
+import { parseNodeConfig } from '../../../config/config.ts';
+import { environmentName, withEnvironment } from '../../../config/config-env.ts';
+import { shownSettings, strayVariables } from '../../../config/config-shown.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 const files = { secret: () => 's'.repeat(40), readFile: () => '' };

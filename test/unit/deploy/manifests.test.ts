@@ -9,8 +9,8 @@ import { Service } from 'kubernetes-models/v1';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { NODE_STOP_MS } from '../../../cli/local/manager.ts';
-import { DEFAULT_PORTS } from '../../../node/config/config-schema.ts';
-import { strayVariables } from '../../../node/config/config-shown.ts';
+import { DEFAULT_PORTS } from '../../../config/config-schema.ts';
+import { strayVariables } from '../../../config/config-shown.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
 import { canRun } from '../../support/tier.ts';
 

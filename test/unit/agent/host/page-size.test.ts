@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { refusesSetting } from '../../../../agent/recovery/start-failure.ts';
+import { fixedSettingFaults } from '../../../../config/mysqld/fixed-settings.ts';
 import { correctPageSizeComplaint } from '../../../../mysqld/host/offline/mysqld-complaint.ts';
-import { fixedSettingFaults } from '../../../../node/config/mysqld/fixed-settings.ts';
 
 const COMPLAINT = "Data file './ibdata1' uses page size 32768, but the innodb_page_size start-up parameter is 16384";
 

@@ -10,11 +10,11 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import type { TlsFiles } from '../../../../base/topology.ts';
 import { startDumpServer } from '../../../../binlogsvr/dump/dump-server.ts';
+import { createAuthority, issue, loadAuthority } from '../../../../config/pki/authority.ts';
+import { mysqlRequest } from '../../../../config/pki/certificates.ts';
 import { EVENT_TYPE } from '../../../../mysql/binlog/binlog-event.ts';
 import { typeOfEvent } from '../../../../mysql/binlog/row-transaction.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { createAuthority, issue, loadAuthority } from '../../../../node/pki/authority.ts';
-import { mysqlRequest } from '../../../../node/pki/certificates.ts';
 import { mysqlCertificateFiles } from '../../../../proto/tls-files.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 

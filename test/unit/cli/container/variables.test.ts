@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { optionLines } from '../../../../cli/container/single-node.ts';
 import { givenVariables, readVariables } from '../../../../cli/container/variables.ts';
-import { parseOptionLine } from '../../../../node/config/input/option-file.ts';
+import { parseOptionLine } from '../../../../config/input/option-file.ts';
 
 test('each variable can come from a file, without its last line break', () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'phxsql-variables-'));

@@ -7,9 +7,9 @@ import { type Part, podConfig } from '../../../../cli/kubernetes/pod-config.ts';
 import { nodeOfPod, type Release, type Request } from '../../../../cli/kubernetes/release.ts';
 import { provideCertificates, providePasswords, requireSecrets } from '../../../../cli/kubernetes/secrets.ts';
 import { markVolumes, nextState } from '../../../../cli/kubernetes/state.ts';
-import { parseNodeConfig } from '../../../../node/config/config.ts';
-import { hostMemoryBytes } from '../../../../node/config/server-schema.ts';
-import { DAY_MS } from '../../../../node/pki/authority.ts';
+import { parseNodeConfig } from '../../../../config/config.ts';
+import { DAY_MS } from '../../../../config/pki/authority.ts';
+import { hostMemoryBytes } from '../../../../config/server-schema.ts';
 
 const RELEASE: Release = {
   ...{ name: 'db', namespace: 'shop', domain: 'cluster.local' },

@@ -20,7 +20,7 @@ import {
 import { checkNodeCount, prepareCluster, type StartFlags } from '../../../../cli/local/cluster-prepare.ts';
 import { killCluster, removeCluster, stopCluster } from '../../../../cli/local/cluster-stop.ts';
 import { managedNodes, managerOf } from '../../../../cli/local/manager.ts';
-import { readNodeConfig } from '../../../../node/config/config.ts';
+import { readNodeConfig } from '../../../../config/config.ts';
 import { readLivePids } from '../../../../node/pids/pids-file.ts';
 import { identify, isAlive, processesOf } from '../../../../node/pids/processes.ts';
 import { checkDisk, portsOf } from '../../../../node/process/host-checks.ts';

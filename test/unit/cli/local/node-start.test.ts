@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { startNode } from '../../../../cli/local/node-start.ts';
-import { type NodeConfig, readNodeConfig } from '../../../../node/config/config.ts';
+import { type NodeConfig, readNodeConfig } from '../../../../config/config.ts';
 import { ENTRY } from '../../../../node/entry.ts';
 import { processesWithConfig } from '../../../../node/pids/processes.ts';
 import { DirLock } from '../../../../node/process/dir-lock.ts';

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { afterAll, expect, it } from 'vitest';
+import { createAuthority, issue, loadAuthority } from '../../../../config/pki/authority.ts';
+import { mysqlRequest } from '../../../../config/pki/certificates.ts';
 import { mysqlTls } from '../../../../mysqld/host/connections/mysql-tls.ts';
-import { createAuthority, issue, loadAuthority } from '../../../../node/pki/authority.ts';
-import { mysqlRequest } from '../../../../node/pki/certificates.ts';
 import { createConnection } from '../../../support/mysql-client.ts';
 import { FakeMysqld } from '../../proxy/split/fake-mysqld.ts';
 

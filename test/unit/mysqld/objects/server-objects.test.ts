@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { serverSchema } from '../../../../config/server-schema.ts';
 import { NO_SERVER_SETTINGS, setupStatements } from '../../../../mysqld/objects/server-objects.ts';
 import { masterSettings } from '../../../../mysqld/settings/applier-settings.ts';
-import { serverSchema } from '../../../../node/config/server-schema.ts';
 
 const HASHING = 'file://component_classic_hashing';
 

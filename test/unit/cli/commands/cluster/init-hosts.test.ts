@@ -5,9 +5,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { HostsOptions } from '../../../../../cli/commands/cluster/init-hosts.ts';
 import { initHosts } from '../../../../../cli/commands/cluster/init-hosts.ts';
 import { COPY_ADVICE } from '../../../../../cli/local/cluster-certificates.ts';
-import { readNodeConfig } from '../../../../../node/config/config.ts';
-import { parseHostList } from '../../../../../node/config/input/hosts.ts';
-import { hostMemoryBytes } from '../../../../../node/config/server-schema.ts';
+import { readNodeConfig } from '../../../../../config/config.ts';
+import { parseHostList } from '../../../../../config/input/hosts.ts';
+import { hostMemoryBytes } from '../../../../../config/server-schema.ts';
 import { certificatesIn } from '../../../../../proto/tls-files.ts';
 
 let out: string;

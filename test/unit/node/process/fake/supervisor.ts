@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { systemClock } from '../../../../../base/system/system-clock.ts';
-import type { NodeConfig } from '../../../../../node/config/config.ts';
+import type { NodeConfig } from '../../../../../config/config.ts';
 import { createLogger } from '../../../../../node/logger.ts';
 import { DirLock } from '../../../../../node/process/dir-lock.ts';
 import { onStopSignals } from '../../../../../node/process/signals.ts';
