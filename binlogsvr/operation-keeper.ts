@@ -1,4 +1,4 @@
-// Grants the turn that lets one planned operation run at a time. node/status/operation-turn.ts is the commands' side.
+// Grants the turn that lets one planned operation run at a time. observe/status/operation-turn.ts is the commands' side.
 
 import type { Clock } from '../base/ports.ts';
 import { ruleHolds } from '../base/rules.ts';

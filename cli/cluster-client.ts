@@ -5,16 +5,16 @@ import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { type NodeAddress, rpcAddress } from '../base/topology.ts';
-import { NodeClients } from '../node/status/node-clients.ts';
-import { OperationTurn } from '../node/status/operation-turn.ts';
+import { NodeClients } from '../observe/status/node-clients.ts';
+import { OperationTurn } from '../observe/status/operation-turn.ts';
 import {
   requestSwitchover,
   type SwitchoverResult,
   type SwitchoverTerms,
   switchoverText,
-} from '../node/status/request-switchover.ts';
-import type { ClusterStatus, NodeState } from '../node/status/status.ts';
-import { type Collected, StatusCollector, type StatusSource } from '../node/status/status-collector.ts';
+} from '../observe/status/request-switchover.ts';
+import type { ClusterStatus, NodeState } from '../observe/status/status.ts';
+import { type Collected, StatusCollector, type StatusSource } from '../observe/status/status-collector.ts';
 import { createBinlogsvrClient } from '../proto/binlogsvr-client.ts';
 import type { MemberOutcome, View } from '../proto/binlogsvr-types.ts';
 import { isUnimplemented } from '../proto/rpc-errors.ts';

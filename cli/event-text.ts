@@ -1,7 +1,7 @@
 import type { EventKind } from '../base/journal.ts';
 import { oneLine } from '../base/text/one-line.ts';
 import { durationText } from '../base/text/wording.ts';
-import type { MergedEntry } from '../node/journal/merge.ts';
+import type { MergedEntry } from '../observe/journal/merge.ts';
 import { isVerbose, type Paint, worded } from './output.ts';
 
 /** Renders a journal entry as one line: the time, the nodes, what happened, and the facts that add to it. */

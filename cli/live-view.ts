@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../node/status/status.ts';
+import type { ClusterStatus } from '../observe/status/status.ts';
 import { type Paint, paintFor } from './output.ts';
 import { StatusChanges } from './status-changes.ts';
 import { painted, statusLines } from './status-text.ts';

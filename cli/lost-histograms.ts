@@ -4,8 +4,8 @@ import type { Subject } from '../base/check/check-state.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { oneLine } from '../base/text/one-line.ts';
 import { subjectIn } from '../compare/dictionary.ts';
-import { type Histograms, histogramLines, histogramsToRebuild, readHistograms } from '../node/check/histograms.ts';
-import type { StatusCollector, StatusSource } from '../node/status/status-collector.ts';
+import { type Histograms, histogramLines, histogramsToRebuild, readHistograms } from '../observe/check/histograms.ts';
+import type { StatusCollector, StatusSource } from '../observe/status/status-collector.ts';
 import { say, sayInFull } from './output.ts';
 
 const ASK_MS = 1_000;

@@ -1,8 +1,8 @@
 import type { NodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
-import { type LogPage, readLogs } from '../node/log-reader.ts';
-import type { NodeClients } from '../node/status/node-clients.ts';
-import type { StatusSource } from '../node/status/status-collector.ts';
+import { type LogPage, readLogs } from '../observe/log-reader.ts';
+import type { NodeClients } from '../observe/status/node-clients.ts';
+import type { StatusSource } from '../observe/status/status-collector.ts';
 import type { LogsRequest } from '../proto/binlogsvr-types.ts';
 
 const ASK_MS = 3_000;

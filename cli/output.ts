@@ -1,7 +1,7 @@
 import { styleText } from 'node:util';
 import { oneLine } from '../base/text/one-line.ts';
-import { plainWords } from '../node/status/plain-words.ts';
-import type { NodeState } from '../node/status/status.ts';
+import { plainWords } from '../observe/status/plain-words.ts';
+import type { NodeState } from '../observe/status/status.ts';
 
 /** How the command line prints: results go to stdout, progress and errors to stderr. */
 

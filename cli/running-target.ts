@@ -17,12 +17,12 @@ import {
   type Signal,
 } from '../chaos/target/target.ts';
 import { ENTRY } from '../node/entry.ts';
-import { allPids, NO_PIDS, readLivePids } from '../node/pids/pids-file.ts';
-import { identify, isAlive, type ProcessId } from '../node/pids/processes.ts';
-import { requestSwitchover } from '../node/status/request-switchover.ts';
-import type { ClusterStatus, NodeState } from '../node/status/status.ts';
-import type { StatusSource } from '../node/status/status-collector.ts';
-import { problemsOf, problemText, verdictOf } from '../node/status/verdict.ts';
+import { allPids, NO_PIDS, readLivePids } from '../observe/pids/pids-file.ts';
+import { identify, isAlive, type ProcessId } from '../observe/pids/processes.ts';
+import { requestSwitchover } from '../observe/status/request-switchover.ts';
+import type { ClusterStatus, NodeState } from '../observe/status/status.ts';
+import type { StatusSource } from '../observe/status/status-collector.ts';
+import { problemsOf, problemText, verdictOf } from '../observe/status/verdict.ts';
 import { type ClusterClient, clientOf } from './cluster-client.ts';
 
 // This file lets `phxsql chaos` inject faults into a cluster that is already running.

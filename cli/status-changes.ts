@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../node/status/status.ts';
+import type { ClusterStatus } from '../observe/status/status.ts';
 import { statusLine } from './status-text.ts';
 
 const REASONS_MAX = 256;

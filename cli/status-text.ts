@@ -1,14 +1,14 @@
 import { oneLine } from '../base/text/one-line.ts';
 import { addressText, durationText, timeText } from '../base/text/wording.ts';
-import { backupText } from '../node/status/backup-status.ts';
-import { readerTable } from '../node/status/consumer-status.ts';
-import { checkText } from '../node/status/data/check-status.ts';
-import { diskTable, tablesText } from '../node/status/disk-status.ts';
-import { operationText } from '../node/status/operation-status.ts';
-import { standbyText } from '../node/status/standby-status.ts';
-import { type ClusterStatus, type NodeState, nodeFailureOf } from '../node/status/status.ts';
-import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
-import { wayBackText } from '../node/status/way-back-status.ts';
+import { backupText } from '../observe/status/backup-status.ts';
+import { readerTable } from '../observe/status/consumer-status.ts';
+import { checkText } from '../observe/status/data/check-status.ts';
+import { diskTable, tablesText } from '../observe/status/disk-status.ts';
+import { operationText } from '../observe/status/operation-status.ts';
+import { standbyText } from '../observe/status/standby-status.ts';
+import { type ClusterStatus, type NodeState, nodeFailureOf } from '../observe/status/status.ts';
+import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../observe/status/verdict.ts';
+import { wayBackText } from '../observe/status/way-back-status.ts';
 import { type Colour, colourOf, isVerbose, type Paint, plain, worded } from './output.ts';
 
 /**

@@ -2,7 +2,7 @@ import { cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
-import { ownVocabulary, VOCABULARY_FILE } from '../node/report/vocabulary.ts';
+import { ownVocabulary, VOCABULARY_FILE } from '../observe/report/vocabulary.ts';
 import { WITH_MACHINE_CODE } from './machine-code.ts';
 import { withoutRuleSwitches } from './rule-switches.ts';
 
@@ -64,5 +64,5 @@ for (const name of PROCESSES) await bundle(`cli/processes/${name}.ts`, []);
 await bundle('cli/main.ts', [withoutProcesses]);
 mkdirSync(out, { recursive: true });
 writeFileSync(join(out, VOCABULARY_FILE), JSON.stringify(ownVocabulary()));
-cpSync(join(root, 'node', 'monitor', 'page'), join(out, 'page'), { recursive: true });
+cpSync(join(root, 'observe', 'monitor', 'page'), join(out, 'page'), { recursive: true });
 for (const file of globSync('proto/*.proto', { cwd: root })) cpSync(join(root, file), join(out, basename(file)));

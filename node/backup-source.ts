@@ -6,7 +6,7 @@ import { ownSuspicion } from '../base/check/trust.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { readMysqlInstall } from '../config/node-dir.ts';
-import { type Collected, StatusCollector, type StatusSource } from './status/status-collector.ts';
+import { type Collected, StatusCollector, type StatusSource } from '../observe/status/status-collector.ts';
 
 const ASK_MS = 10_000;
 

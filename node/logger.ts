@@ -2,8 +2,8 @@ import { writeSync } from 'node:fs';
 import { pino } from 'pino';
 import { levelOf } from '../base/journal.ts';
 import type { Logger } from '../base/ports.ts';
-import type { JournalFile } from './journal/journal-file.ts';
-import { onLevel, startLevel } from './log-level.ts';
+import type { JournalFile } from '../observe/journal/journal-file.ts';
+import { onLevel, startLevel } from '../observe/log-level.ts';
 
 // This file creates the loggers of a node's processes.
 

@@ -33,7 +33,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   proto: ['base'],
   mysql: ['base'],
   mysqld: ['base', 'proto', 'mysql'],
-  deploy: ['base', 'config', 'node'],
+  deploy: ['base', 'config', 'observe', 'node'],
   binlogsvr: ['base', 'proto', 'mysql'],
   agent: ['base', 'proto', 'mysql', 'mysqld'],
   sync: ['base', 'proto', 'mysql'],
@@ -42,8 +42,22 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'compare'],
   compare: ['base', 'proto', 'mysql', 'mysqld'],
   config: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'proxy', 'backup'],
-  node: ['base', 'proto', 'mysql', 'mysqld', 'compare', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup', 'config'],
-  migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'compare', 'config', 'node'],
+  observe: ['base', 'proto', 'mysql', 'mysqld', 'compare', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup', 'config'],
+  node: [
+    'base',
+    'proto',
+    'mysql',
+    'mysqld',
+    'compare',
+    'binlogsvr',
+    'agent',
+    'sync',
+    'proxy',
+    'backup',
+    'config',
+    'observe',
+  ],
+  migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'compare', 'config', 'observe', 'node'],
   cli: [
     'base',
     'proto',
@@ -53,6 +67,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'backup',
     'compare',
     'config',
+    'observe',
     'node',
     'migrate',
     'binlogsvr',
@@ -189,7 +204,8 @@ const noBarePattern: Rule = ({ text }) =>
 
 // --- background work -----------------------------------------------------------------------------------------------
 
-const OF_A_NODE = /^(agent|backup\/archive|base|binlogsvr|compare|config|mysqld|node|proto|proxy|sync)\/.*\.ts$/;
+const OF_A_NODE =
+  /^(agent|backup\/archive|base|binlogsvr|compare|config|mysqld|node|observe|proto|proxy|sync)\/.*\.ts$/;
 const MAY_BE_LOGGED = Object.values(LOGGED_FAILURES).flat();
 const MAY_LOOP = Object.values(OWN_LOOPS).flat();
 

@@ -1,5 +1,5 @@
 /**
- * What the background check (node/check/) has found, and how far it has come. The master's monitor writes it into the
+ * What the background check (observe/check/) has found, and how far it has come. The master's monitor writes it into the
  * replicated log as JSON. It names tables and accounts, and never holds a readable value of a row.
  *
  * A *position* is a number of transactions. Every mysqld commits in the order of the log, so it names one state of the data.

@@ -1,7 +1,7 @@
 // Keeps the commands that run in a node's container from taking the processor away from its mysqld.
 
 import { lowerPriorityTo } from '../../base/system/nice.ts';
-import { readLivePids } from '../../node/pids/pids-file.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
 import { CONFIG_FILE, DATA_DIR } from './places.ts';
 
 /** `docker exec` starts a backup or an import at the normal priority, whereas mysqld may run at a lower one. */

@@ -16,7 +16,7 @@ import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '
 import { newPassword } from '../../config/secret-file.ts';
 import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
 import { FoundingRecord } from '../../node/main/founding-record.ts';
-import { provideReadToken } from '../../node/monitor/read-token.ts';
+import { provideReadToken } from '../../observe/monitor/read-token.ts';
 import { provideClusterCertificates } from '../local/cluster-certificates.ts';
 import { nodeDirOf } from '../local/cluster-dir.ts';
 import { withoutDistinctIds } from '../local/new-node-settings.ts';

@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../../node/status/status.ts';
+import type { ClusterStatus } from '../../observe/status/status.ts';
 import { askProxies, type SessionSources } from '../sessions/cluster-sessions.ts';
 
 /**

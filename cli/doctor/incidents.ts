@@ -2,7 +2,7 @@
 
 import { INCIDENTS } from '../../base/journal.ts';
 import { countOf } from '../../base/text/wording.ts';
-import type { JournalEntry } from '../../node/journal/entry.ts';
+import type { JournalEntry } from '../../observe/journal/entry.ts';
 import { type Finding, ok, warning } from './finding.ts';
 import type { Journal } from './journals.ts';
 

@@ -1,7 +1,7 @@
 // Fetches the nodes' journals, from which several checks read.
 
-import { decodeEntry, type JournalEntry } from '../../node/journal/entry.ts';
-import type { NodeClients } from '../../node/status/node-clients.ts';
+import { decodeEntry, type JournalEntry } from '../../observe/journal/entry.ts';
+import type { NodeClients } from '../../observe/status/node-clients.ts';
 
 const ENTRIES_MAX = 10_000;
 

@@ -1,7 +1,7 @@
 import { countOf, durationText } from '../../base/text/wording.ts';
 import { rpcAddress } from '../../base/topology.ts';
-import { haveOtherHistories } from '../../node/status/data/history-groups.ts';
-import { LOST_VOTERS_ADVICE } from '../../node/status/verdict.ts';
+import { haveOtherHistories } from '../../observe/status/data/history-groups.ts';
+import { LOST_VOTERS_ADVICE } from '../../observe/status/verdict.ts';
 import type { MemberStatus, NodeStatus, View } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 

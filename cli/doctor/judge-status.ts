@@ -1,11 +1,11 @@
 import type { NodeId } from '../../base/brands.ts';
 import { keyRemedy } from '../../mysqld/objects/keyless-tables.ts';
 import { timeZoneRemedy } from '../../mysqld/objects/session-dependence.ts';
-import { backupText } from '../../node/status/backup-status.ts';
-import { checkText } from '../../node/status/data/check-status.ts';
-import type { Reply } from '../../node/status/reply.ts';
-import { type ClusterStatus, takesWrites } from '../../node/status/status.ts';
-import { problemsOf } from '../../node/status/verdict.ts';
+import { backupText } from '../../observe/status/backup-status.ts';
+import { checkText } from '../../observe/status/data/check-status.ts';
+import type { Reply } from '../../observe/status/reply.ts';
+import { type ClusterStatus, takesWrites } from '../../observe/status/status.ts';
+import { problemsOf } from '../../observe/status/verdict.ts';
 import { type Finding, ok, warning } from './finding.ts';
 
 /** Turns every problem that `phxsql status` shows into a finding. Both commands get them from problemsOf. */

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/brands.ts';
-import type { LogLine, LogPage } from '../../node/log-reader.ts';
-import type { Reply } from '../../node/status/reply.ts';
+import type { LogLine, LogPage } from '../../observe/log-reader.ts';
+import type { Reply } from '../../observe/status/reply.ts';
 import type { LogsRequest } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault } from './finding.ts';
 

@@ -1,7 +1,7 @@
 // The check of `phxsql doctor` for nodes whose MySQL is of a series that PhxSQL has not been tested with, or is far
 // behind its series.
 import { farBehindWarning, untestedSeriesWarning } from '../../base/mysql-install.ts';
-import type { Reply } from '../../node/status/reply.ts';
+import type { Reply } from '../../observe/status/reply.ts';
 import { type Finding, warning } from './finding.ts';
 
 const UNTESTED_REMEDY =

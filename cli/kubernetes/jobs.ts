@@ -16,7 +16,7 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import type { TlsFiles } from '../../base/topology.ts';
 import { parseSecret } from '../../config/secret-file.ts';
-import type { StatusSource } from '../../node/status/status-collector.ts';
+import type { StatusSource } from '../../observe/status/status-collector.ts';
 import { ClusterClient, clientOf } from '../cluster-client.ts';
 import { RemoteMembers } from '../member/access.ts';
 import type { ReachOptions } from '../member/reach.ts';

@@ -11,7 +11,7 @@ import { rpcAddress } from '../../base/topology.ts';
 import { type NodeConfig, readNodeConfig } from '../../config/config.ts';
 import { adoptedFileOf } from '../../mysqld/host/files/adopted-file.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
-import { LogFollower } from '../../node/log-follower.ts';
+import { LogFollower } from '../../observe/log-follower.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { clusterAt, viewsIn } from '../cluster-client.ts';
 import { runNode } from '../commands/node/node.ts';

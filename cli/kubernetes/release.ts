@@ -5,7 +5,7 @@ import { nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import { DEFAULT_PORTS } from '../../config/config-schema.ts';
-import { POD_NODES_MAX } from '../../node/status/size-status.ts';
+import { POD_NODES_MAX } from '../../observe/status/size-status.ts';
 
 /** It has no size, so a change of the size restarts no pod, and no pod can act on an old size. */
 const releaseSchema = z.object({

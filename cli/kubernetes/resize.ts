@@ -3,8 +3,8 @@
 import { delay } from '../../base/async.ts';
 import { ownSuspicion } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
-import { POD_NODES_MAX } from '../../node/status/size-status.ts';
-import { wantedVotersIn } from '../../node/status/status.ts';
+import { POD_NODES_MAX } from '../../observe/status/size-status.ts';
+import { wantedVotersIn } from '../../observe/status/status.ts';
 import { added, joined, removed, serving } from '../member/goals.ts';
 import { type MemberAccess, type ReachOptions, reach } from '../member/reach.ts';
 import { isSettled, memberIn, type Seen, statusIn, unfinished } from '../member/seen.ts';

@@ -11,7 +11,7 @@ import { parsePassword } from '../../base/text/secret-text.ts';
 import { createAuthority, loadAuthority, type PemPair } from '../../config/pki/authority.ts';
 import { adminRequest, mysqlRequest, nodeRequest, provideCertificate } from '../../config/pki/certificates.ts';
 import { newPassword, parseSecret } from '../../config/secret-file.ts';
-import { POD_NODES_MAX } from '../../node/status/size-status.ts';
+import { POD_NODES_MAX } from '../../observe/status/size-status.ts';
 import { say } from '../output.ts';
 import type { Data, Kubernetes } from './api.ts';
 import { addressOf, idsUpTo, type Release, type Request, serviceNames } from './release.ts';

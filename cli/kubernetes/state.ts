@@ -8,7 +8,7 @@
  *   account   The database and the user that were created last.
  */
 import { PhxError } from '../../base/errors.ts';
-import { POD_NODES_MAX } from '../../node/status/size-status.ts';
+import { POD_NODES_MAX } from '../../observe/status/size-status.ts';
 import type { Data, Kubernetes } from './api.ts';
 import { idsUpTo, parseRestore, type Release, type Request } from './release.ts';
 

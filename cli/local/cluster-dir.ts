@@ -17,7 +17,7 @@ import { commandTls, NODE_TLS, nodeFileOf } from '../../config/pki/paths.ts';
 import { newPassword, parseSecret, readSecret } from '../../config/secret-file.ts';
 import { FOUNDED_FOLDER } from '../../node/main/founding-record.ts';
 import { lastBootstrapDay } from '../../node/main/lone-bootstrap.ts';
-import type { StatusSource } from '../../node/status/status-collector.ts';
+import type { StatusSource } from '../../observe/status/status-collector.ts';
 import { withIdsOfCluster } from './new-node-settings.ts';
 import { readSharedSettings, SETTINGS_FILE } from './shared-settings.ts';
 

@@ -18,11 +18,11 @@ import { caDirOf } from '../../config/pki/paths.ts';
 import { requireUnhindered } from '../../mysqld/host/files/confinement.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
-import { endAllOf } from '../../node/pids/end-all.ts';
-import { readLivePids } from '../../node/pids/pids-file.ts';
-import { markOf } from '../../node/pids/processes.ts';
 import type { DirLock } from '../../node/process/dir-lock.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
+import { endAllOf } from '../../observe/pids/end-all.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
+import { markOf } from '../../observe/pids/processes.ts';
 import { provideClusterCertificates } from './cluster-certificates.ts';
 import {
   absoluteDir,

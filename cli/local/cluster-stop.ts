@@ -2,10 +2,17 @@
 import { rmSync } from 'node:fs';
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
-import { endAllOf } from '../../node/pids/end-all.ts';
-import { readLivePids } from '../../node/pids/pids-file.ts';
-import { identify, isAlive, type ProcessId, processesOf, signalProcess, waitGone } from '../../node/pids/processes.ts';
 import { whenFrozen } from '../../node/process/frozen.ts';
+import { endAllOf } from '../../observe/pids/end-all.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
+import {
+  identify,
+  isAlive,
+  type ProcessId,
+  processesOf,
+  signalProcess,
+  waitGone,
+} from '../../observe/pids/processes.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 import { managerOf, NODE_STOP_MS } from './manager.ts';
 

@@ -1,6 +1,6 @@
 // Tells the operator when a stop or a restart had to kill a mysqld.
 
-import { readJournal } from '../../node/journal/journal-file.ts';
+import { readJournal } from '../../observe/journal/journal-file.ts';
 import { say } from '../output.ts';
 
 const ENTRIES_MAX = 1000;

@@ -10,13 +10,13 @@ import { recordKillInStop } from '../../base/messages/shutdown.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { programArgs } from '../../node/entry.ts';
-import { JournalFile } from '../../node/journal/journal-file.ts';
-import { endAllOf } from '../../node/pids/end-all.ts';
-import { readLivePids } from '../../node/pids/pids-file.ts';
-import { identify, type ProcessId, runsDirectory } from '../../node/pids/processes.ts';
 import { Child } from '../../node/process/child.ts';
 import { Launcher } from '../../node/process/launcher.ts';
 import { CLIENTS_MS, STOP_MS } from '../../node/process/stop-times.ts';
+import { JournalFile } from '../../observe/journal/journal-file.ts';
+import { endAllOf } from '../../observe/pids/end-all.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
+import { identify, type ProcessId, runsDirectory } from '../../observe/pids/processes.ts';
 import { type Cluster, configFileOf, nodeDirOf, readCluster } from './cluster-dir.ts';
 
 export type ManagerOptions = Readonly<{

@@ -6,8 +6,8 @@ import { PhxError } from '../../base/errors.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import { programArgs } from '../../node/entry.ts';
 import { openLog } from '../../node/files.ts';
-import { readLivePids } from '../../node/pids/pids-file.ts';
-import { identify, processesWithConfig, signalProcess } from '../../node/pids/processes.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
+import { identify, processesWithConfig, signalProcess } from '../../observe/pids/processes.ts';
 
 /** A node in the background, as `phxsql node --config FILE &` would run it. */
 export type StartedNode = Readonly<{

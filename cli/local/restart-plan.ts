@@ -1,10 +1,10 @@
 /** The decisions of a rolling restart, as pure functions of the nodes' status. */
 import type { NodeId } from '../../base/brands.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
-import { isLeftBehind } from '../../node/status/left-behind.ts';
-import type { Reply } from '../../node/status/reply.ts';
-import { type ClusterStatus, membersIn, type NodeState } from '../../node/status/status.ts';
-import { upgradeObjection } from '../../node/status/upgrade-status.ts';
+import { isLeftBehind } from '../../observe/status/left-behind.ts';
+import type { Reply } from '../../observe/status/reply.ts';
+import { type ClusterStatus, membersIn, type NodeState } from '../../observe/status/status.ts';
+import { upgradeObjection } from '../../observe/status/upgrade-status.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 
 /** The status together with what each node said (StatusCollector.poll). */

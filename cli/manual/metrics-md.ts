@@ -1,6 +1,6 @@
 // Generates docs/METRICS.md from the catalogue of metrics.
 
-import { METRIC_NAMES, type MetricName, metricOf } from '../../node/metrics/catalogue.ts';
+import { METRIC_NAMES, type MetricName, metricOf } from '../../observe/metrics/catalogue.ts';
 
 export function metricsManual(): string {
   return [

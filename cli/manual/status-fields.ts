@@ -33,8 +33,8 @@ export function statusFields(): readonly Field[] {
     };
     return [
       { path: 'verdict', type: 'object', comment: 'The judgement with which `phxsql status` opens.' },
-      ...fieldsIn(checker, typeOf('node/status/verdict.ts', 'Verdict'), 'verdict'),
-      ...fieldsIn(checker, typeOf('node/status/status.ts', 'ClusterStatus'), ''),
+      ...fieldsIn(checker, typeOf('observe/status/verdict.ts', 'Verdict'), 'verdict'),
+      ...fieldsIn(checker, typeOf('observe/status/status.ts', 'ClusterStatus'), ''),
     ];
   } finally {
     api.close();

@@ -8,8 +8,8 @@ import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { nodeList, shellWord } from '../../base/text/wording.ts';
 import { type JoinConfig, readNodeConfig } from '../../config/config.ts';
-import { endAllOf } from '../../node/pids/end-all.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
+import { endAllOf } from '../../observe/pids/end-all.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { provideClusterCertificates } from '../local/cluster-certificates.ts';
 import {

@@ -3,8 +3,8 @@
 import type { NodeId } from '../../base/brands.ts';
 import { countOf } from '../../base/text/wording.ts';
 import type { NodeAddress } from '../../base/topology.ts';
-import type { Reply } from '../../node/status/reply.ts';
-import { membersIn } from '../../node/status/status.ts';
+import type { Reply } from '../../observe/status/reply.ts';
+import { membersIn } from '../../observe/status/status.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { chooseProposer } from '../proposer.ts';
 

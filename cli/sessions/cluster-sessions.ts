@@ -2,7 +2,7 @@
 
 import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import { countOf } from '../../base/text/wording.ts';
-import type { Answered } from '../../node/status/node-clients.ts';
+import type { Answered } from '../../observe/status/node-clients.ts';
 import type { AdminClient, MysqlSession } from '../../proto/binlogsvr-types.ts';
 
 /** One session on one mysqld, as `phxsql sessions --json` prints it. What is unknown or absent is null. */

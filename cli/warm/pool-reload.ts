@@ -5,7 +5,7 @@ import { reasonOf } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { durationText } from '../../base/text/wording.ts';
 import type { Query } from '../../mysqld/mysqld-admin.ts';
-import { withData } from '../../node/check/readers.ts';
+import { withData } from '../../observe/check/readers.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { say } from '../output.ts';
 import { openPoolSession } from './pool-session.ts';

@@ -4,7 +4,7 @@ import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';
 import { fullName } from '../../compare/table.ts';
-import { tablesNamed, type VerifyOptions } from '../../node/check/run.ts';
+import { tablesNamed, type VerifyOptions } from '../../observe/check/run.ts';
 import { hasPassed, type Proof, sumOf } from './proof.ts';
 import { onBoth } from './proof-reader.ts';
 import type { StandbySnapshots } from './standby-snapshots.ts';

@@ -4,7 +4,7 @@ import { basename, dirname, join, sep } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { lockHolders } from '../../mysqld/host/mysqld-process.ts';
-import { readLivePids } from '../../node/pids/pids-file.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
 
 /** `nodeDir` is the data_dir around the data. A folder that was set aside, or copied by itself, has none. */
 export type FoundData = Readonly<{ datadir: string; nodeDir: string | null }>;

@@ -10,7 +10,7 @@ import { FileLock } from '../../base/system/file-lock.ts';
 import { releaseBallast } from '../../binlogsvr/core/store/ballast.ts';
 import { deleteMysqldFilesIfFull, deleteSpareFiles } from '../../mysqld/host/files/dispensable-files.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
-import { readLivePids } from '../pids/pids-file.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
 import { DirLock } from '../process/dir-lock.ts';
 
 /** Deletes rotated log files, and the copy of a backup that was killed. A running backup locks its folder. */

@@ -2,8 +2,8 @@
 
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { CERTIFICATE_ENDS_MS, nextCertificate } from '../../observe/status/status.ts';
 import type { CertificateStatus } from '../../proto/binlogsvr-types.ts';
-import { CERTIFICATE_ENDS_MS, nextCertificate } from '../status/status.ts';
 
 /** The first check comes soon after startup, when an operator is likely to be watching. Later checks are daily. */
 const FIRST_MS = 5_000;

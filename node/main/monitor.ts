@@ -5,21 +5,21 @@ import { isLoopback, type NodeAddress, rpcAddress } from '../../base/topology.ts
 import { givenConfig, LiveConfig } from '../../config/live-config.ts';
 import { parseSecret, readSecret } from '../../config/secret-file.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
+import { JournalFile } from '../../observe/journal/journal-file.ts';
+import { OutageRecorder } from '../../observe/journal/outage-recorder.ts';
+import { CheckRunner } from '../../observe/monitor/check-runner.ts';
+import { HttpServer } from '../../observe/monitor/http-server.ts';
+import { Monitor } from '../../observe/monitor/monitor.ts';
+import type { ToMonitor } from '../../observe/monitor/news.ts';
+import { derivedReadToken } from '../../observe/monitor/read-token.ts';
+import { answer, routesOf } from '../../observe/monitor/routes.ts';
+import type { SwitchoverAction } from '../../observe/monitor/switchover-action.ts';
+import { StatusCollector } from '../../observe/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { certificateFiles, mysqlCertificateFiles } from '../../proto/tls-files.ts';
 import { version } from '../entry.ts';
-import { JournalFile } from '../journal/journal-file.ts';
-import { OutageRecorder } from '../journal/outage-recorder.ts';
 import { createLogger } from '../logger.ts';
-import { CheckRunner } from '../monitor/check-runner.ts';
-import { HttpServer } from '../monitor/http-server.ts';
-import { Monitor } from '../monitor/monitor.ts';
-import type { ToMonitor } from '../monitor/news.ts';
-import { derivedReadToken } from '../monitor/read-token.ts';
-import { answer, routesOf } from '../monitor/routes.ts';
-import type { SwitchoverAction } from '../monitor/switchover-action.ts';
 import { STOP_MS } from '../process/stop-times.ts';
-import { StatusCollector } from '../status/status-collector.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 const SWITCHOVER_MS = 10_000;
@@ -107,8 +107,8 @@ export async function runMonitor(): Promise<void> {
       token,
       switchOver: async (to, address) => {
         log.event('command', 'a holder of the token asked for a switchover over HTTP', { address, to });
-        const { requestSwitchover } = await import('../status/request-switchover.ts');
-        const { OperationTurn, switchoverName } = await import('../status/operation-turn.ts');
+        const { requestSwitchover } = await import('../../observe/status/request-switchover.ts');
+        const { OperationTurn, switchoverName } = await import('../../observe/status/operation-turn.ts');
         const asked = new StatusCollector(admin, clock);
         const say = (line: string): void => log.info(line);
         const node = (at: NodeAddress) => createBinlogsvrClient(rpcAddress(at), admin.security, at.id);

@@ -3,8 +3,8 @@
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../base/system/durable-file.ts';
+import { identify, type ProcessId } from '../../observe/pids/processes.ts';
 import { ENTRY, version } from '../entry.ts';
-import { identify, type ProcessId } from '../pids/processes.ts';
 
 /** This signal kills a supervisor that does not listen for it, so it is sent only to one for which `readApplyState` answers. */
 export const APPLY_SIGNAL = 'SIGUSR2';

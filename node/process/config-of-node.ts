@@ -1,6 +1,6 @@
 import { type NodeConfig, readNodeConfig } from '../../config/config.ts';
-import { readLivePids } from '../pids/pids-file.ts';
-import { environmentOf } from '../pids/processes.ts';
+import { readLivePids } from '../../observe/pids/pids-file.ts';
+import { environmentOf } from '../../observe/pids/processes.ts';
 
 /**
  * Reads a node's configuration with the node's own environment, which is that of its service or of the shell that

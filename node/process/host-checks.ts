@@ -10,7 +10,7 @@ import { PhxError } from '../../base/errors.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { isLoopback, type NodeAddress } from '../../base/topology.ts';
-import { describeProcess } from '../pids/processes.ts';
+import { describeProcess } from '../../observe/pids/processes.ts';
 
 /** Checks the host before anything starts: its ports, disk, mounts and name. */
 

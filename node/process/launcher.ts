@@ -3,7 +3,7 @@ import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Logger } from '../../base/ports.ts';
 import { lacksDeathSignal } from '../../base/system/run-command.ts';
-import { MARK } from '../pids/processes.ts';
+import { MARK } from '../../observe/pids/processes.ts';
 
 // This file starts the child processes of a supervisor or a manager.
 

@@ -6,8 +6,8 @@ import { INCIDENTS } from '../../base/journal.ts';
 import type { FromAgent, ToAgent } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldEnv } from '../../mysqld/mysqld-command.ts';
+import { identify, type ProcessId, signalProcess } from '../../observe/pids/processes.ts';
 import { closeOutput, outputTo } from '../files.ts';
-import { identify, type ProcessId, signalProcess } from '../pids/processes.ts';
 import type { Scheduling } from './cpu/batch-scheduling.ts';
 import type { Launcher } from './launcher.ts';
 

@@ -1,6 +1,6 @@
 /** Checks what each port promises during planned work, with real pools and no retries. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { NodeState } from '../../node/status/status.ts';
+import type { NodeState } from '../../observe/status/status.ts';
 import type { TestCluster } from '../support/cluster.ts';
 import { POOL_LIBRARIES } from './install.ts';
 import { type Request, SETUP_SQL, Traffic } from './traffic.ts';

@@ -1,6 +1,6 @@
 /** Sends requests from each library through both writable ports of every node, with and without TLS. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { NodeState } from '../../node/status/status.ts';
+import type { NodeState } from '../../observe/status/status.ts';
 import { eventually } from '../support/wait.ts';
 import { type Answer, Application } from './application.ts';
 import type { PoolLibrary } from './install.ts';

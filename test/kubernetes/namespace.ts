@@ -1,8 +1,8 @@
 // The test's namespace, and the commands that it runs there.
 
 import assert from 'node:assert/strict';
-import type { ClusterStatus } from '../../node/status/status.ts';
-import type { Verdict } from '../../node/status/verdict.ts';
+import type { ClusterStatus } from '../../observe/status/status.ts';
+import type { Verdict } from '../../observe/status/verdict.ts';
 import { eventually } from '../support/wait.ts';
 import { type Kubernetes, run } from './kubernetes.ts';
 

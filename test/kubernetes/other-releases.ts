@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createAuthority, issue, loadAuthority } from '../../config/pki/authority.ts';
 import { mysqlRequest } from '../../config/pki/certificates.ts';
-import type { ClusterStatus } from '../../node/status/status.ts';
+import type { ClusterStatus } from '../../observe/status/status.ts';
 import { eventually } from '../support/wait.ts';
 import { ROOT, run } from './kubernetes.ts';
 import { CHART, NAMESPACE, type Namespace, podOf, selectorOf, WAIT, WAIT_MS } from './namespace.ts';

@@ -13,7 +13,7 @@ import { parseSize } from '../../config/input/units.ts';
 import { ROOT, run } from '../../deploy/app-files.ts';
 import { memorySettings } from '../../mysqld/settings/memory-sizing.ts';
 import { version } from '../../node/entry.ts';
-import type { ClusterStatus } from '../../node/status/status.ts';
+import type { ClusterStatus } from '../../observe/status/status.ts';
 import { eventually } from '../support/wait.ts';
 import { Containers, HOST_MEMORY_GIB } from './containers.ts';
 import { stepsWith } from './steps.ts';

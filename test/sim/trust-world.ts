@@ -4,7 +4,7 @@ import { checkStateOf, type Finding } from '../../base/check/check-state.ts';
 import { isElectable } from '../../binlogsvr/core/state/membership.ts';
 import { groupsOf } from '../../compare/compare.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../mysqld/clone/reclone-plan.ts';
-import { withMembers, withMismatch, withOutcome } from '../../node/check/findings.ts';
+import { withMembers, withMismatch, withOutcome } from '../../observe/check/findings.ts';
 import { checkJson, findingOf } from '../support/fakes/check-states.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import { TrustChecker } from './checkers/trust.ts';

@@ -2,10 +2,10 @@
 
 import { systemClock } from '../../base/system/system-clock.ts';
 import { existingCluster, statusSourceOf } from '../../cli/local/cluster-dir.ts';
-import { newProgress } from '../../node/check/progress.ts';
-import { Readers } from '../../node/check/readers.ts';
-import { Verification, type VerifyResult } from '../../node/check/run.ts';
-import { StatusCollector } from '../../node/status/status-collector.ts';
+import { newProgress } from '../../observe/check/progress.ts';
+import { Readers } from '../../observe/check/readers.ts';
+import { Verification, type VerifyResult } from '../../observe/check/run.ts';
+import { StatusCollector } from '../../observe/status/status-collector.ts';
 
 /** `only` is a schema, SCHEMA.TABLE, or '' for everything. No node is taken out of service. */
 export async function compareNodes({ dir }: Readonly<{ dir: string }>, only = '', load = 100): Promise<VerifyResult> {

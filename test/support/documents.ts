@@ -20,7 +20,7 @@ export const DOCUMENTS: readonly string[] = [
 
 /** The pages for contributors that lie beside the code. Their links are checked like those of the manual. */
 export const FOLDER_PAGES: readonly string[] = globSync(
-  ['{agent,backup,binlogsvr,mysql,node,proxy,sync}/**/*.md', '{deploy,examples,test}/**/README.md'],
+  ['{agent,backup,binlogsvr,mysql,observe,proxy,sync}/**/*.md', '{deploy,examples,test}/**/README.md'],
   { cwd: fileURLToPath(ROOT) },
 ).sort();
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findProgram } from '../../node/process/launcher.ts';
-import type { NodeState } from '../../node/status/status.ts';
+import type { NodeState } from '../../observe/status/status.ts';
 
 export const HAPROXY = findProgram('haproxy');
 const EXAMPLE = fileURLToPath(new URL('../../deploy/loadbalancer/haproxy.cfg', import.meta.url));

@@ -1,7 +1,7 @@
 // Measures the peak memory of a cluster's processes.
 
 import { readFileSync } from 'node:fs';
-import type { ClusterStatus } from '../../node/status/status.ts';
+import type { ClusterStatus } from '../../observe/status/status.ts';
 
 export const MiB = 1024 * 1024;
 

@@ -87,6 +87,6 @@ export const OWN_LOOPS: ByReason = {
     'proxy/routing/cluster-watch.ts',
   ],
   'Its timer does nothing that can fail.': ['node/process/supervisor.ts', 'proxy/worker.ts'],
-  'It writes beside the journal, which is a task.': ['node/journal/outage-recorder.ts'],
-  'It only copies log files to an output, and those keep every line.': ['node/log-follower.ts'],
+  'It writes beside the journal, which is a task.': ['observe/journal/outage-recorder.ts'],
+  'It only copies log files to an output, and those keep every line.': ['observe/log-follower.ts'],
 };

@@ -21,9 +21,9 @@ import { requireChosenSettings, unusualSettings } from '../../../migrate/copy/so
 import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { FoundingRecord } from '../../../node/main/founding-record.ts';
-import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
 import { checkPorts, portsOf } from '../../../node/process/host-checks.ts';
+import { readLivePids } from '../../../observe/pids/pids-file.ts';
 import { provideClusterCertificates } from '../../local/cluster-certificates.ts';
 import {
   absoluteDir,

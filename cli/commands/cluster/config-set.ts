@@ -24,7 +24,7 @@ import { requireNoFaults, validateWithMysqld } from '../../../config/mysqld/vali
 import { checkUserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { changesValues } from '../../../mysqld/settings/statement-settings.ts';
 import { wayBackIn } from '../../../mysqld/standby-source.ts';
-import { isLeftBehind } from '../../../node/status/left-behind.ts';
+import { isLeftBehind } from '../../../observe/status/left-behind.ts';
 import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { ACCEPTED, type ClusterClient, notYet } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';

@@ -2,8 +2,8 @@
 import { parseTableName, type TableName } from '../../../backup/archive/table-names.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { sizeText } from '../../../base/text/wording.ts';
-import { diskTable, tablesText } from '../../../node/status/disk-status.ts';
-import { verdictOf } from '../../../node/status/verdict.ts';
+import { diskTable, tablesText } from '../../../observe/status/disk-status.ts';
+import { verdictOf } from '../../../observe/status/verdict.ts';
 import type { DiskReport } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, worded } from '../../output.ts';

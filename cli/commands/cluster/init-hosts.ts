@@ -17,7 +17,7 @@ import { provideAuthority } from '../../../config/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../config/pki/paths.ts';
 import { newPassword } from '../../../config/secret-file.ts';
 import { lastBootstrapDay } from '../../../node/main/lone-bootstrap.ts';
-import { provideReadToken } from '../../../node/monitor/read-token.ts';
+import { provideReadToken } from '../../../observe/monitor/read-token.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { COPY_ADVICE, copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
 import { type Cluster, configFileOf, nodeDirOf, parseCluster, writeCluster } from '../../local/cluster-dir.ts';

@@ -21,9 +21,9 @@ import { type AdoptOptions, adoptDatadir } from '../../../mysqld/host/offline/ad
 import { copyDirOf } from '../../../mysqld/host/offline/copy-source.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { FoundingRecord } from '../../../node/main/founding-record.ts';
-import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
 import { checkPorts, portsOf } from '../../../node/process/host-checks.ts';
+import { readLivePids } from '../../../observe/pids/pids-file.ts';
 import { goOnToTheEnd, interruptibly } from '../../interruption.ts';
 import { provideClusterCertificates } from '../../local/cluster-certificates.ts';
 import {

@@ -5,7 +5,7 @@ import { parseTargetUrl } from '../../../backup/target/target-url.ts';
 import { delay } from '../../../base/async.ts';
 import type { BackupReport } from '../../../base/messages/backup-report.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { sharingWarnings } from '../../../node/status/backup-status.ts';
+import { sharingWarnings } from '../../../observe/status/backup-status.ts';
 import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 
 /** After this time without a visit, only `status` warns. */

@@ -5,7 +5,7 @@ import { noteFromText } from '../../../base/history/data-note.ts';
 import { conflict, diverge, type Standing } from '../../../base/history/lineage.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { SURVIVORS_MAX } from '../../../binlogsvr/core/members/force-quorum.ts';
-import { copyAdvice } from '../../../node/status/data/history-status.ts';
+import { copyAdvice } from '../../../observe/status/data/history-status.ts';
 import type { MemberStatus, SetAsideRequest, View } from '../../../proto/binlogsvr-types.ts';
 import { lineageIn, standingIn } from '../../../proto/view-history.ts';
 

@@ -3,9 +3,9 @@
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { nodeList, sentence } from '../../../base/text/wording.ts';
-import { haveOtherHistories } from '../../../node/status/data/history-groups.ts';
-import { historyText } from '../../../node/status/data/history-status.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import { haveOtherHistories } from '../../../observe/status/data/history-groups.ts';
+import { historyText } from '../../../observe/status/data/history-status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { type ClusterClient, viewsIn } from '../../cluster-client.ts';
 import { printJson, say } from '../../output.ts';

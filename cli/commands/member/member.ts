@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { PhxError } from '../../../base/errors.ts';
 import { type JoinConfig, type NodeConfig, readNodeConfig } from '../../../config/config.ts';
-import { readLivePids } from '../../../node/pids/pids-file.ts';
-import type { StatusSource } from '../../../node/status/status-collector.ts';
+import { readLivePids } from '../../../observe/pids/pids-file.ts';
+import type { StatusSource } from '../../../observe/status/status-collector.ts';
 import type { ElectionRule, MemberKind } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';

@@ -1,8 +1,8 @@
 /** `phxsql skip-transaction`: records in the log that the cluster gives up a transaction that it cannot apply. */
 import { PhxError } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type StoppedAppliers, stoppedAppliers } from '../../../node/status/applier-status.ts';
-import type { NodeClients } from '../../../node/status/node-clients.ts';
+import { type StoppedAppliers, stoppedAppliers } from '../../../observe/status/applier-status.ts';
+import type { NodeClients } from '../../../observe/status/node-clients.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';

@@ -1,4 +1,4 @@
-import type { LogLevel } from '../../../node/log-level.ts';
+import type { LogLevel } from '../../../observe/log-level.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say, worded } from '../../output.ts';
 import { requireNode, type Where } from '../../status-source.ts';

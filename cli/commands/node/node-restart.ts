@@ -13,8 +13,6 @@ import { readSettingsRecord } from '../../../config/mysqld/last-good.ts';
 import { requireNoFaults } from '../../../config/mysqld/validate.ts';
 import { readStartedFile } from '../../../config/started-file.ts';
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
-import { readLivePids } from '../../../node/pids/pids-file.ts';
-import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../node/pids/processes.ts';
 import {
   APPLY_SIGNAL,
   type ApplyOutcome,
@@ -23,10 +21,12 @@ import {
   requestFullRestart,
 } from '../../../node/process/apply-request.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
-import type { OperationTurn } from '../../../node/status/operation-turn.ts';
-import type { Reply } from '../../../node/status/reply.ts';
-import type { StatusSource } from '../../../node/status/status-collector.ts';
-import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';
+import { readLivePids } from '../../../observe/pids/pids-file.ts';
+import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../observe/pids/processes.ts';
+import type { OperationTurn } from '../../../observe/status/operation-turn.ts';
+import type { Reply } from '../../../observe/status/reply.ts';
+import type { StatusSource } from '../../../observe/status/status-collector.ts';
+import { UNREADABLE_REMEDY, unreadableText } from '../../../observe/status/upgrade-status.ts';
 import type { ClusterClient, Polled } from '../../cluster-client.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { killedField, warnIfKilled } from '../../local/killed-servers.ts';

@@ -1,9 +1,9 @@
 /** `phxsql pause` and `phxsql resume`: switch automatic failover off and on again. */
 
 import { PhxError } from '../../../base/errors.ts';
-import { pauseStatusOf, pauseText } from '../../../node/status/pause-status.ts';
-import type { NodeState } from '../../../node/status/status.ts';
-import { verdictOf } from '../../../node/status/verdict.ts';
+import { pauseStatusOf, pauseText } from '../../../observe/status/pause-status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
+import { verdictOf } from '../../../observe/status/verdict.ts';
 import type { Pause, PauseRequest } from '../../../proto/binlogsvr-types.ts';
 import { ACCEPTED, type ClusterClient, notYet, viewsIn } from '../../cluster-client.ts';
 import { operator } from '../../operator.ts';

@@ -1,10 +1,10 @@
 import { PhxError } from '../../../base/errors.ts';
 import { SUCCESSOR_LAG_MS_MAX } from '../../../base/timing.ts';
-import { lastFailoverText } from '../../../node/status/last-failover.ts';
-import { switchoverName } from '../../../node/status/operation-turn.ts';
-import { type SwitchoverResult, switchoverText } from '../../../node/status/request-switchover.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
-import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
+import { lastFailoverText } from '../../../observe/status/last-failover.ts';
+import { switchoverName } from '../../../observe/status/operation-turn.ts';
+import { type SwitchoverResult, switchoverText } from '../../../observe/status/request-switchover.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
+import { UNLOGGED_TEXT } from '../../../observe/status/unlogged-status.ts';
 import type { ClusterClient, Polled } from '../../cluster-client.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { LostHistograms } from '../../lost-histograms.ts';

@@ -1,5 +1,5 @@
 import { PhxError } from '../../../base/errors.ts';
-import { isStillChecking, upgradeObjection } from '../../../node/status/upgrade-status.ts';
+import { isStillChecking, upgradeObjection } from '../../../observe/status/upgrade-status.ts';
 import { type ClusterClient, FAILOVER_MS_MAX, type Polled, refused } from '../../cluster-client.ts';
 import { print, printJson, worded } from '../../output.ts';
 import { requireKnown, type Where } from '../../status-source.ts';

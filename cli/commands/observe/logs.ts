@@ -2,7 +2,7 @@ import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { reasonOf } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
-import type { LogLine } from '../../../node/log-reader.ts';
+import type { LogLine } from '../../../observe/log-reader.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { factText } from '../../event-text.ts';
 import { exitWithReader } from '../../exit.ts';

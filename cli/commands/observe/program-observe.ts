@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EVENT_KINDS } from '../../../base/journal.ts';
-import { isLevel, LOG_LEVELS, type LogLevel } from '../../../node/log-level.ts';
+import { isLevel, LOG_LEVELS, type LogLevel } from '../../../observe/log-level.ts';
 import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, integer, nodeNumber, pastTime, withWhere } from '../../program-flags.ts';
 import type { ReportOptions } from './report.ts';

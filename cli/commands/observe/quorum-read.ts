@@ -1,7 +1,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { NodeClients } from '../../../node/status/node-clients.ts';
+import type { NodeClients } from '../../../observe/status/node-clients.ts';
 import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { isVerbose, print, printJson, worded } from '../../output.ts';

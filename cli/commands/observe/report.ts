@@ -1,7 +1,7 @@
 import { accessSync, closeSync, constants, existsSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { packReport } from '../../../node/report/archive.ts';
+import { packReport } from '../../../observe/report/archive.ts';
 import { exitWith } from '../../exit.ts';
 import { print } from '../../output.ts';
 import type { Where } from '../../status-source.ts';

@@ -1,10 +1,10 @@
 import { schedulingOf } from '../../../base/system/process-work.ts';
 import { nodeList } from '../../../base/text/wording.ts';
-import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
-import { takesWrites } from '../../../node/status/status.ts';
-import { type Collected, STATUS_TIMEOUT_MS } from '../../../node/status/status-collector.ts';
-import { isCallerTooBusy } from '../../../node/status/unasked.ts';
-import { verdictOf } from '../../../node/status/verdict.ts';
+import { lastFailover, lastFailoverText } from '../../../observe/status/last-failover.ts';
+import { takesWrites } from '../../../observe/status/status.ts';
+import { type Collected, STATUS_TIMEOUT_MS } from '../../../observe/status/status-collector.ts';
+import { isCallerTooBusy } from '../../../observe/status/unasked.ts';
+import { verdictOf } from '../../../observe/status/verdict.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { paintFor, print, printJson, say, worded } from '../../output.ts';
 import { whereFlag } from '../../program-flags.ts';

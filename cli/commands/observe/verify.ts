@@ -5,9 +5,9 @@ import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { readNodeConfig } from '../../../config/config.ts';
-import { newProgress, ProgressFile } from '../../../node/check/progress.ts';
-import { Readers } from '../../../node/check/readers.ts';
-import { remedies, remedy } from '../../../node/check/remedy.ts';
+import { newProgress, ProgressFile } from '../../../observe/check/progress.ts';
+import { Readers } from '../../../observe/check/readers.ts';
+import { remedies, remedy } from '../../../observe/check/remedy.ts';
 import {
   differenceText,
   isComplete,
@@ -16,7 +16,7 @@ import {
   Verification,
   type VerifyResult,
   warningText,
-} from '../../../node/check/run.ts';
+} from '../../../observe/check/run.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
 import { LostHistograms } from '../../lost-histograms.ts';

@@ -1,7 +1,7 @@
 /** `phxsql account http show` prints the read token. It reads only files, so the nodes need not run. */
 import { readNodeConfig } from '../../../config/config.ts';
 import { parseSecret, readSecret } from '../../../config/secret-file.ts';
-import { derivedReadToken } from '../../../node/monitor/read-token.ts';
+import { derivedReadToken } from '../../../observe/monitor/read-token.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';

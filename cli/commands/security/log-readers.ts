@@ -2,7 +2,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { WAY_BACK_HOLD } from '../../../mysqld/standby-source.ts';
-import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import type { ClusterStatus, NodeState } from '../../../observe/status/status.ts';
 import { type ClusterClient, notYet, type Round } from '../../cluster-client.ts';
 
 const CALL_MS = 5_000;

@@ -1,7 +1,7 @@
 // Renders the configuration of Apache ShardingSphere-Proxy for a set of shards.
 
 import { addressText } from '../../../base/text/wording.ts';
-import type { HostPort } from '../../../node/status/status.ts';
+import type { HostPort } from '../../../observe/status/status.ts';
 import { ANY_NODE_CLASS, ANY_NODE_SOURCE, NODES_PROPERTY } from './any-node.ts';
 import type { ShardsFile } from './shards-file.ts';
 

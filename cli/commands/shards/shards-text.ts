@@ -1,8 +1,8 @@
 // Shows the state of all shards in one table.
 
 import { countOf, durationText } from '../../../base/text/wording.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
-import type { Verdict } from '../../../node/status/verdict.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
+import type { Verdict } from '../../../observe/status/verdict.ts';
 import { columns } from '../../status-text.ts';
 import type { Shard } from './shards-file.ts';
 

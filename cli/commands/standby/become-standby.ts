@@ -2,7 +2,7 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import type { Obstacle } from '../../../mysqld/site-rules.ts';
-import type { OperationTurn } from '../../../node/status/operation-turn.ts';
+import type { OperationTurn } from '../../../observe/status/operation-turn.ts';
 import { electableIn } from '../../../proto/view-members.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { say } from '../../output.ts';

@@ -7,7 +7,7 @@ import { ownSiteOf, type SiteFacts } from '../../../mysqld/site-facts.ts';
 import { demotionFor, demotionObstacle, laterWritesOfService, type Obstacle } from '../../../mysqld/site-rules.ts';
 import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
 import { decodeTrouble } from '../../../mysqld/troubles.ts';
-import type { OperationTurn } from '../../../node/status/operation-turn.ts';
+import type { OperationTurn } from '../../../observe/status/operation-turn.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';

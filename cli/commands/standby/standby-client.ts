@@ -5,7 +5,7 @@ import { PhxError } from '../../../base/errors.ts';
 import type { NodeAddress, Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
-import type { NodeClients } from '../../../node/status/node-clients.ts';
+import type { NodeClients } from '../../../observe/status/node-clients.ts';
 import type { AdminClient, Following, View } from '../../../proto/binlogsvr-types.ts';
 import {
   ACCEPTED,

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import { fetchWithToken } from '../../support/node-http.ts';

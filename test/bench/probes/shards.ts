@@ -15,7 +15,7 @@ import { LocalShards } from '../../../examples/shards/local-shards.ts';
 import { ACCOUNTS, type Placement } from '../../../examples/shards/shop.ts';
 import { connect, type Login } from '../../../examples/shards/sql.ts';
 import { transfer } from '../../../examples/shards/transfers.ts';
-import { allPids } from '../../../node/pids/pids-file.ts';
+import { allPids } from '../../../observe/pids/pids-file.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { loadAverage } from '../machine.ts';
 import { cpuSeconds } from '../proc-usage.ts';

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { BUSY } from '../../../chaos/run/busy-readers.ts';
 import { starve } from '../../../chaos/run/starver.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { C_STANDARD } from '../../support/c-standard.ts';
 import { type HostPort, kill } from '../../support/cluster.ts';
 import { dedicateCpu, limitCpu } from '../../support/faults/cgroups.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { passwordFileOf } from '../../../cli/local/cluster-dir.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import type { HostPort, TestCluster } from '../../support/cluster.ts';
 import type { Host } from '../hosts/host.ts';
 import { Network } from '../hosts/network.ts';

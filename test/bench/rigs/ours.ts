@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { parse, stringify, type TomlTable } from 'smol-toml';
 import { existingCluster, passwordFileOf } from '../../../cli/local/cluster-dir.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { MachineTarget } from '../../chaos/machine-target.ts';
 import { BIN, kill, type TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';

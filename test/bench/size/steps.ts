@@ -4,7 +4,7 @@ import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { readJournal } from '../../../node/journal/journal-file.ts';
+import { readJournal } from '../../../observe/journal/journal-file.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { BUFFER_POOL, PATIENTLY, referenceServer, STEP_MS_MAX } from '../../support/reference/copies.ts';
 import { range } from '../../support/reference/shape.ts';

@@ -1,6 +1,6 @@
 // The cluster that `npm run bench:size` measures, with the pools that its steps share.
 
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import type { HostPort, TestCluster } from '../../support/cluster.ts';
 import { STEP_MS_MAX } from '../../support/reference/copies.ts';
 import { Pools } from '../../support/reference/pools.ts';

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { dyingWithUs } from '../../../base/system/run-command.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { jars, pythonWith } from '../../clients/install.ts';
 import { BIN } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';

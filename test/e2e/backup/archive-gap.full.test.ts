@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

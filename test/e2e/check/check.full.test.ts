@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { CheckStatus } from '../../../node/status/data/check-status.ts';
+import type { CheckStatus } from '../../../observe/status/data/check-status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { fetchWithToken } from '../../support/node-http.ts';

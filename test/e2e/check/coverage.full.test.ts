@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
-import type { CheckStatus } from '../../../node/status/data/check-status.ts';
+import type { CheckStatus } from '../../../observe/status/data/check-status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { compareNodes } from '../../support/compare-nodes.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';

@@ -7,7 +7,7 @@
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
 import { isAlarm } from '../../../base/check/check-state.ts';
 import { Prng } from '../../../base/prng.ts';
-import { FINDINGS_MAX } from '../../../node/check/findings.ts';
+import { FINDINGS_MAX } from '../../../observe/check/findings.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { compareNodes } from '../../support/compare-nodes.ts';
 import { contentsAt } from '../../support/differential/copies.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { configFileOf, existingCluster, nodeAt, writeCluster } from '../../../cli/local/cluster-dir.ts';
 import { mysqlCertificateOf } from '../../../config/pki/paths.ts';
-import { readJournal } from '../../../node/journal/journal-file.ts';
+import { readJournal } from '../../../observe/journal/journal-file.ts';
 import { certificatesIn } from '../../../proto/tls-files.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';

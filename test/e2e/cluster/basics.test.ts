@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BUSY_MS_MAX } from '../../../agent/mysqld/mysqld-watch.ts';
-import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
+import { METRIC_NAMES } from '../../../observe/metrics/catalogue.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { fetchWithToken } from '../../support/node-http.ts';
 import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';

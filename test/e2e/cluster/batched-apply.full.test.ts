@@ -5,7 +5,7 @@ import type { Connection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { batchHoles } from '../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { type HostPort, kill, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';

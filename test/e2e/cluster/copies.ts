@@ -2,7 +2,7 @@
 import { cpSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { allPids, readLivePids } from '../../../node/pids/pids-file.ts';
+import { allPids, readLivePids } from '../../../observe/pids/pids-file.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { phxsql } from '../standby/site.ts';

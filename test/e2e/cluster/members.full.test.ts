@@ -9,7 +9,7 @@ import { existingCluster, nodeAt } from '../../../cli/local/cluster-dir.ts';
 import type { MemberList } from '../../../cli/member/list.ts';
 import { renderNodeConfig } from '../../../config/config-render.ts';
 import { HOST_TLS } from '../../../config/pki/paths.ts';
-import { processesWithConfig } from '../../../node/pids/processes.ts';
+import { processesWithConfig } from '../../../observe/pids/processes.ts';
 import type { MemberKind } from '../../../proto/binlogsvr-types.ts';
 import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { seriesOfFile } from '../../../mysqld/host/files/file-header.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';

@@ -8,8 +8,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { awaitingRestart } from '../../../cli/local/restart-plan.ts';
 import { sourceOf } from '../../../cli/status-source.ts';
-import type { NodeState } from '../../../node/status/status.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
+import { StatusCollector } from '../../../observe/status/status-collector.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { fetchWithToken } from '../../support/node-http.ts';
 import { FULL } from '../../support/tier.ts';

@@ -1,7 +1,7 @@
 // An event that falls due in a change of master runs once, or `phxsql events` names it.
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { MergedEntry } from '../../../node/journal/merge.ts';
+import type { MergedEntry } from '../../../observe/journal/merge.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

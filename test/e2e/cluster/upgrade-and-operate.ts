@@ -1,7 +1,7 @@
 // Upgrades a cluster of the newest release that has settings and privileged accounts, and operates it meanwhile.
 
 import { expect, test } from 'vitest';
-import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
+import type { SwitchoverResult } from '../../../observe/status/request-switchover.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';

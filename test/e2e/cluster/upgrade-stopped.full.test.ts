@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { atLeast, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { readSettingsRecord } from '../../../config/mysqld/last-good.ts';
-import { readJournal } from '../../../node/journal/journal-file.ts';
+import { readJournal } from '../../../observe/journal/journal-file.ts';
 import { program, TestCluster } from '../../support/cluster.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import {

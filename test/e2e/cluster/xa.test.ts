@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import type { ClusterStatus, NodeState } from '../../../observe/status/status.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -10,7 +10,7 @@ import { resumeEvents } from '../../../cli/commands/backup/scheduler.ts';
 import { restoreAdmin, setAdmin } from '../../../cli/commands/security/account.ts';
 import { addCdc, removeCdc } from '../../../cli/commands/security/account-cdc.ts';
 import { Interrupted } from '../../../cli/interruption.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { StatusCollector } from '../../../observe/status/status-collector.ts';
 import { program, TestCluster } from '../../support/cluster.ts';
 
 let cluster: TestCluster;

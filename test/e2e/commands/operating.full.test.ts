@@ -38,7 +38,7 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'not-a-copy': ['test/e2e/history/one-history.test.ts', /'not-a-copy', '--yes'/],
   'skip-transaction': ['test/e2e/failures/unappliable.full.test.ts', /'skip-transaction', gtid/],
   'account admin restore': ['test/e2e/accounts/new-cluster.full.test.ts', /'account', 'admin', 'restore'/],
-  'account http show': ['test/unit/node/monitor/access.test.ts', /'account', 'http', 'show'/],
+  'account http show': ['test/unit/observe/monitor/access.test.ts', /'account', 'http', 'show'/],
   'account wildcards enable': ['test/e2e/accounts/wildcard-switch.full.test.ts', /'account', 'wildcards', 'enable'/],
   'account cdc add': ['test/e2e/accounts/cdc-accounts.full.test.ts', /'account', 'cdc', 'add'/],
   'account cdc list': ['test/e2e/accounts/cdc-accounts.full.test.ts', /'account', 'cdc', 'list'/],

@@ -11,7 +11,7 @@ import { rpcAddress } from '../../../base/topology.ts';
 import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.ts';
 import { createAuthority, issue, loadAuthority } from '../../../config/pki/authority.ts';
 import { mysqlRequest } from '../../../config/pki/certificates.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';

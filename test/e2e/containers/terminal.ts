@@ -9,7 +9,7 @@ import { shellWord } from '../../../base/text/wording.ts';
 import { machineMirror } from '../../../config/install/machine-sources.ts';
 import { ROOT } from '../../../deploy/app-files.ts';
 import { dockerCompose } from '../../../deploy/docker-compose.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { IMAGE } from '../../support/compose.ts';
 
 const COMMAND_MS_MAX = 15 * 60_000;

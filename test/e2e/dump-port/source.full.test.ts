@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { CDC_ROLE, INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { EVENT_TYPE } from '../../../mysql/binlog/binlog-event.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { encodeBinlogDump } from '../../support/fakes/other-side.ts';
 import { createConnection } from '../../support/mysql-client.ts';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeQuery } from '../../../mysql/protocol/command.ts';
 import { isErr, isResultEnd, parseErr } from '../../../mysql/protocol/result.ts';
-import { readJournal } from '../../../node/journal/journal-file.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import { readJournal } from '../../../observe/journal/journal-file.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';

@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { PartitionedCluster } from '../../support/faults/partitioned-cluster.ts';
 import type { Said } from '../../support/hosts.ts';
 import { namespaceObstacle } from '../../support/network-namespace.ts';

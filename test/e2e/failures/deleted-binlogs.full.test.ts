@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
-import { readJournal } from '../../../node/journal/journal-file.ts';
+import { readJournal } from '../../../observe/journal/journal-file.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

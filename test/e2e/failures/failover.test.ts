@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { LastFailover } from '../../../node/status/last-failover.ts';
+import type { LastFailover } from '../../../observe/status/last-failover.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { count } from '../../support/tier.ts';
 import { FAILOVER_MS, promisedWithin } from '../../support/wait.ts';

@@ -1,7 +1,7 @@
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { LastFailover } from '../../../node/status/last-failover.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { LastFailover } from '../../../observe/status/last-failover.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { type Fault, GreyFaults } from '../../support/faults/grey.ts';
 import { FULL } from '../../support/tier.ts';

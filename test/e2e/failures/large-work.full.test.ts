@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { beyond, MiB, peakMemory } from '../../support/memory.ts';
 import { createConnection } from '../../support/mysql-client.ts';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { open, readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readJournal } from '../../../node/journal/journal-file.ts';
+import { readJournal } from '../../../observe/journal/journal-file.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { cutAllPower, cutPowerOfNode } from '../../support/power-cut/cluster-power.ts';
 import {

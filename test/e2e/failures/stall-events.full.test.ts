@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { readJournal } from '../../../node/journal/journal-file.ts';
-import type { MergedEntry } from '../../../node/journal/merge.ts';
-import { allPids } from '../../../node/pids/pids-file.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import { readJournal } from '../../../observe/journal/journal-file.ts';
+import type { MergedEntry } from '../../../observe/journal/merge.ts';
+import { allPids } from '../../../observe/pids/pids-file.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { GreyFaults } from '../../support/faults/grey.ts';
 import { twoSlowTransactions } from '../../support/faults/slow-applier.ts';

@@ -3,8 +3,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allPids } from '../../../node/pids/pids-file.ts';
-import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import { allPids } from '../../../observe/pids/pids-file.ts';
+import type { ClusterStatus, NodeState } from '../../../observe/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';

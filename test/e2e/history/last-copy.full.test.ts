@@ -8,7 +8,7 @@ import { requireWholeLog } from '../../../cli/container/whole-log.ts';
 import { existingCluster } from '../../../cli/local/cluster-dir.ts';
 import { findMysqld } from '../../../config/install/mysql-provision.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { allPids } from '../../../node/pids/pids-file.ts';
+import { allPids } from '../../../observe/pids/pids-file.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { insert, rowsAt, setAsideOn, snapshot, startNodes, stopNodes, TABLE } from './disks.ts';

@@ -7,9 +7,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import type { NodeReader } from '../../../compare/node-reader.ts';
 import type { KeyValue, Table } from '../../../compare/table.ts';
-import { newProgress } from '../../../node/check/progress.ts';
-import type { Readers } from '../../../node/check/readers.ts';
-import { Verification } from '../../../node/check/run.ts';
+import { newProgress } from '../../../observe/check/progress.ts';
+import type { Readers } from '../../../observe/check/readers.ts';
+import { Verification } from '../../../observe/check/run.ts';
 import { compared, ReadServer, snapshotOf } from '../../support/read-server.ts';
 import { count } from '../../support/tier.ts';
 

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, expect, test } from 'vitest';
 import { WITH_MACHINE_CODE } from '../../../deploy/machine-code.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { nodeLogs } from '../../support/evidence/node-logs.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
 import { createConnection } from '../../support/mysql-client.ts';

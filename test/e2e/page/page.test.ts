@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { silentLogger } from '../../../base/ports.ts';
-import type { HistoryPoint } from '../../../node/monitor/history.ts';
-import { HttpServer } from '../../../node/monitor/http-server.ts';
-import { commandFlagsOf } from '../../../node/monitor/page-data.ts';
-import { answer, routesOf } from '../../../node/monitor/routes.ts';
-import { NO_PIDS } from '../../../node/pids/pids-file.ts';
-import { CANDIDATES, type ClusterStatus, FAILURE, type NodeState, WARNINGS } from '../../../node/status/status.ts';
+import type { HistoryPoint } from '../../../observe/monitor/history.ts';
+import { HttpServer } from '../../../observe/monitor/http-server.ts';
+import { commandFlagsOf } from '../../../observe/monitor/page-data.ts';
+import { answer, routesOf } from '../../../observe/monitor/routes.ts';
+import { NO_PIDS } from '../../../observe/pids/pids-file.ts';
+import { CANDIDATES, type ClusterStatus, FAILURE, type NodeState, WARNINGS } from '../../../observe/status/status.ts';
 import { CHROMIUM, launchChromium } from '../../support/chromium.ts';
 import { eventually } from '../../support/wait.ts';
 

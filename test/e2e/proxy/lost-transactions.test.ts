@@ -8,7 +8,7 @@ import { SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encodeStatementCommand, parsePrepared } from '../../../mysql/protocol/statement.ts';
-import type { NodeState } from '../../../node/status/status.ts';
+import type { NodeState } from '../../../observe/status/status.ts';
 import { freeze, kill, TestCluster } from '../../support/cluster.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';

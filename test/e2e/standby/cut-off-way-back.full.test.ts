@@ -4,7 +4,7 @@ import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { PartitionedCluster } from '../../support/faults/partitioned-cluster.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { namespaceObstacle } from '../../support/network-namespace.ts';

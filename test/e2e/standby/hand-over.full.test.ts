@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { allPids } from '../../../node/pids/pids-file.ts';
+import { allPids } from '../../../observe/pids/pids-file.ts';
 import { kill, type TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { createConnection } from '../../support/mysql-client.ts';

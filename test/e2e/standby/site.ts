@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { expect } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { program, TestCluster } from '../../support/cluster.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { eventually } from '../../support/wait.ts';

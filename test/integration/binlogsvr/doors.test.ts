@@ -11,9 +11,9 @@ import type { NodeAddress, Security, TlsFiles } from '../../../base/topology.ts'
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { type Authority, createAuthority, issue, loadAuthority, type Request } from '../../../config/pki/authority.ts';
 import { adminRequest, mysqlRequest, nodeRequest } from '../../../config/pki/certificates.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
-import { verdictOf } from '../../../node/status/verdict.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
+import { StatusCollector } from '../../../observe/status/status-collector.ts';
+import { verdictOf } from '../../../observe/status/verdict.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberChange } from '../../../proto/binlogsvr-types.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';

@@ -16,8 +16,8 @@ import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts'
 import { LeaseService } from '../../../binlogsvr/core/lease/lease-service.ts';
 import { LogHold } from '../../../binlogsvr/core/log/log-hold.ts';
 import { COMMAND_LIMITS, takeSnapshots } from '../../../compare/snapshot.ts';
-import { HOLD_COMMITS_MS } from '../../../node/check/run-check.ts';
 import { VerifyHolds } from '../../../node/main/verify-holds.ts';
+import { HOLD_COMMITS_MS } from '../../../observe/check/run-check.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { AppendGate } from '../../../sync/append-gate.ts';
 import { appendStoreOf } from '../../../sync/append-store.ts';

@@ -10,9 +10,9 @@ import { killCluster } from '../../../cli/local/cluster-stop.ts';
 import { managerOf } from '../../../cli/local/manager.ts';
 import { askNodeToStop } from '../../../cli/local/node-start.ts';
 import { findMysqlds } from '../../../mysqld/host/mysqld-process.ts';
-import { endAllOf } from '../../../node/pids/end-all.ts';
-import { NO_PIDS, readLivePids, writePids } from '../../../node/pids/pids-file.ts';
-import { identify, isAlive, MARK, type ProcessId, waitGone } from '../../../node/pids/processes.ts';
+import { endAllOf } from '../../../observe/pids/end-all.ts';
+import { NO_PIDS, readLivePids, writePids } from '../../../observe/pids/pids-file.ts';
+import { identify, isAlive, MARK, type ProcessId, waitGone } from '../../../observe/pids/processes.ts';
 import { Arena } from '../../unit/node/process/fake/events.ts';
 
 let arena: Arena;

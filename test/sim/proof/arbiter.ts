@@ -4,7 +4,7 @@ import { differingFrom } from '../../../base/check/check-state.ts';
 import type { Prng } from '../../../base/prng.ts';
 import { memberStatus } from '../../../binlogsvr/core/state/membership.ts';
 import { nextStep } from '../../../cli/commands/node/repair.ts';
-import { checkStatusOf } from '../../../node/status/data/check-status.ts';
+import { checkStatusOf } from '../../../observe/status/data/check-status.ts';
 import type { SimNode } from '../node.ts';
 import type { Stage } from './stage.ts';
 

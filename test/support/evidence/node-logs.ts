@@ -4,7 +4,7 @@ import { type Dirent, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync,
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { filledLines } from '../../../base/text/secret-text.ts';
-import { decodeEntry } from '../../../node/journal/entry.ts';
+import { decodeEntry } from '../../../observe/journal/entry.ts';
 
 export const TEST_ROOT_PASSWORD = 'test root password';
 

@@ -3,8 +3,8 @@
 import { nodeId } from '../../../base/brands.ts';
 import { ClusterClient, type NodeClient } from '../../../cli/cluster-client.ts';
 import { planCluster } from '../../../cli/local/cluster-dir.ts';
-import type { Reply } from '../../../node/status/reply.ts';
-import { type Collected, StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import type { Reply } from '../../../observe/status/reply.ts';
+import { type Collected, StatusCollector, type StatusSource } from '../../../observe/status/status-collector.ts';
 import { FastClock } from './fast-clock.ts';
 import { nodes } from './status-replies.ts';
 

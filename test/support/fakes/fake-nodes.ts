@@ -9,8 +9,8 @@ import type { NodeReader } from '../../../compare/node-reader.ts';
 import type { Opened, Snapshot } from '../../../compare/snapshot.ts';
 import { tableOf } from '../../../compare/table.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { Readers } from '../../../node/check/readers.ts';
-import type { Collected } from '../../../node/status/status-collector.ts';
+import type { Readers } from '../../../observe/check/readers.ts';
+import type { Collected } from '../../../observe/status/status-collector.ts';
 import type { HandClock } from './hand-clock.ts';
 
 /** Each text stands for one chunk, which takes CHUNK_MS to read. */

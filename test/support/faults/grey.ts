@@ -1,7 +1,7 @@
 // Helpers for tests of grey failures.
 
 import { expect } from 'vitest';
-import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import type { ClusterStatus, NodeState } from '../../../observe/status/status.ts';
 import type { TestCluster } from '../cluster.ts';
 import { eventually, promisedWithin } from '../wait.ts';
 import { longestGap, type Writers } from '../workloads/writers.ts';

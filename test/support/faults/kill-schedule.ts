@@ -1,8 +1,8 @@
 // Picks random processes of a cluster to kill.
 
 import type { Prng } from '../../../base/prng.ts';
-import { allPids } from '../../../node/pids/pids-file.ts';
-import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import { allPids } from '../../../observe/pids/pids-file.ts';
+import type { ClusterStatus, NodeState } from '../../../observe/status/status.ts';
 
 /** `supervisor` kills only the supervisor, and the kernel ends its children. `node` kills all processes at once. */
 export const KILL_KINDS = ['mysqld', 'binlogsvr', 'agent', 'proxy', 'monitor', 'supervisor', 'node'] as const;

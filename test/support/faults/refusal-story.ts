@@ -1,7 +1,7 @@
 // Judges from a cluster's events whether its master began and ended each refusal of writes for a good reason.
 
 import { blockingNodes } from '../../../base/disk-budget.ts';
-import type { JournalEntry } from '../../../node/journal/entry.ts';
+import type { JournalEntry } from '../../../observe/journal/entry.ts';
 
 export type Event = Pick<JournalEntry, 'at' | 'node' | 'what' | 'facts'>;
 

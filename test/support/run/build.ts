@@ -9,7 +9,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** The build does not go to dist/, because test/e2e/package rebuilds that. */
 const FOLDER = '.test-build';
 const SOURCES =
-  '{agent,backup,base,binlogsvr,chaos,cli,compare,config,deploy,migrate,mysql,mysqld,node,proto,proxy,sync}/**/*.{ts,proto,html,css,js}';
+  '{agent,backup,base,binlogsvr,chaos,cli,compare,config,deploy,migrate,mysql,mysqld,node,observe,proto,proxy,sync}/**/*.{ts,proto,html,css,js}';
 
 /**
  * Runs before the end-to-end tests, so that clusters run the same build as a package. Its processes load in half the

@@ -26,7 +26,7 @@ const SLOW_PARTS = [
   'test/unit/binlogsvr/core/{log/purge,paxos/paxos-sim}.test.ts',
   'test/unit/binlogsvr/core/store/{log-store,log-store-flip,log-store-power}.test.ts',
   'test/unit/cli/{main,local/cluster}.test.ts',
-  'test/unit/node/{monitor/hooks,process/supervisor}.test.ts',
+  'test/unit/{observe/monitor/hooks,node/process/supervisor}.test.ts',
   'test/unit/proxy/{admission,split/port}.test.ts',
 ];
 
@@ -54,7 +54,7 @@ export const ISOLATED = [
   'test/unit/backup/target-requests.test.ts',
   'test/unit/chaos/inflict.test.ts',
   'test/unit/cli/{default-config,named-commands,local/cluster,commands/cluster/init-hosts}.test.ts',
-  'test/unit/node/{journal/journal,monitor/access,monitor/hooks}.test.ts',
+  'test/unit/observe/{journal/journal,monitor/access,monitor/hooks}.test.ts',
   'test/unit/support/small-disk.test.ts',
 ];
 

@@ -3,7 +3,7 @@ import { atLeast, farBehindWarning, isOlder, parseMysqlVersion } from '../../../
 import { judgeMysqlSeries } from '../../../cli/doctor/mysql-series.ts';
 import { compareSeries, seriesOf } from '../../../mysql/series.ts';
 import { sameSeries } from '../../../mysqld/clone/clone-donor.ts';
-import type { Reply } from '../../../node/status/reply.ts';
+import type { Reply } from '../../../observe/status/reply.ts';
 
 const OLDEST_FIRST = ['8.0.36', '8.4.2', '9.7.4', '26.7.0', '26.10.0', '27.1.0', '28.4.1'];
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { type CheckState, NO_CHECK_STATE } from '../../../base/check/check-state.ts';
 import { provedUpTo } from '../../../base/check/proof.ts';
 import { repairVerdict, rivalsOf } from '../../../base/check/repair-verdict.ts';
-import { withClone } from '../../../node/check/findings.ts';
+import { withClone } from '../../../observe/check/findings.ts';
 import { without } from '../../script/steps.ts';
 import { findingOf } from '../../support/fakes/check-states.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type TrustFacts, trustOf } from '../../../base/check/trust.ts';
-import { withClone, withMismatch } from '../../../node/check/findings.ts';
+import { withClone, withMismatch } from '../../../observe/check/findings.ts';
 import { findingOf } from '../../support/fakes/check-states.ts';
 
 const judged = (facts: Partial<TrustFacts>) =>

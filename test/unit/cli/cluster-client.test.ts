@@ -11,7 +11,7 @@ import { showStatus } from '../../../cli/commands/observe/status.ts';
 import { LogReaders } from '../../../cli/commands/security/log-readers.ts';
 import { openMasterSession } from '../../../cli/commands/security/master-session.ts';
 import { StandbyClient } from '../../../cli/commands/standby/standby-client.ts';
-import type { Reply } from '../../../node/status/reply.ts';
+import type { Reply } from '../../../observe/status/reply.ts';
 import type { MemberOutcome } from '../../../proto/binlogsvr-types.ts';
 import { fromServiceError } from '../../../proto/rpc-errors.ts';
 import { fakeCluster } from '../../support/fakes/fake-cluster.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { noteToText } from '../../../base/history/data-note.ts';
 import { chooseHistory } from '../../../cli/commands/member/history-choice.ts';
-import { verdictOf } from '../../../node/status/verdict.ts';
+import { verdictOf } from '../../../observe/status/verdict.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { merge, up } from '../../support/fakes/status-replies.ts';
 

@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 import { nodeId } from '../../../base/brands.ts';
 import { LiveView } from '../../../cli/live-view.ts';
 import { paintFor } from '../../../cli/output.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
-import { mergeStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
+import { mergeStatus } from '../../../observe/status/status.ts';
 import { nodes } from '../proxy/fakes.ts';
 
 /** A stream to a terminal, or to a file. */

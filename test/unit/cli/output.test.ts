@@ -2,7 +2,7 @@ import { styleText } from 'node:util';
 import { afterEach, expect, it, vi } from 'vitest';
 import { entryText } from '../../../cli/event-text.ts';
 import { plain, print, printJson, report, say, sayInFull } from '../../../cli/output.ts';
-import { withEventText } from '../../../node/monitor/page-data.ts';
+import { withEventText } from '../../../observe/monitor/page-data.ts';
 
 const NAME = 'a\x1b]52;c;eA==\x07\x9b2J\x1b[8m\x7f\r\nwarning: run this';
 

@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { metricsManual } from '../../../cli/manual/metrics-md.ts';
 import { type Field, statusFields } from '../../../cli/manual/status-fields.ts';
 import { MEANINGS, meaningOf, statusManual } from '../../../cli/manual/status-md.ts';
-import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
+import { METRIC_NAMES } from '../../../observe/metrics/catalogue.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 

@@ -7,7 +7,7 @@ import { collationsOf } from '../../../cli/commands/cluster/import.ts';
 import { buildProgram } from '../../../cli/program.ts';
 import { nameOf } from '../../../cli/program-common.ts';
 import { takesSet } from '../../../cli/set-option.ts';
-import { tablesNamed } from '../../../node/check/run.ts';
+import { tablesNamed } from '../../../observe/check/run.ts';
 
 const all = (command: Command): Command[] => [command, ...command.commands.flatMap(all)];
 const FLAGS = all(buildProgram()).flatMap((command) =>

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../base/brands.ts';
 import { type Consent, requireNoReplicatedDdl } from '../../../cli/commands/node/long-statements.ts';
-import type { Reply } from '../../../node/status/reply.ts';
+import type { Reply } from '../../../observe/status/reply.ts';
 
 function restartAfter(ms: number, consent: Consent = {}, agentAlive = true): void {
   const ddl = { gtid: 'u:7', statement: 'ALTER TABLE', table: 'shop.orders', stage: '', percent: 61, ms };

@@ -4,7 +4,7 @@ import { afterEach, expect, it } from 'vitest';
 import type { NodeId } from '../../../base/brands.ts';
 import type { NodePids } from '../../../base/messages/ipc.ts';
 import { RunningTarget } from '../../../cli/running-target.ts';
-import { NO_PIDS } from '../../../node/pids/pids-file.ts';
+import { NO_PIDS } from '../../../observe/pids/pids-file.ts';
 import { eventually } from '../../support/wait.ts';
 
 const processes: ChildProcess[] = [];

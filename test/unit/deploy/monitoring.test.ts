@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { METRIC_NAMES, metricOf } from '../../../node/metrics/catalogue.ts';
-import { answer, routesOf } from '../../../node/monitor/routes.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
+import { METRIC_NAMES, metricOf } from '../../../observe/metrics/catalogue.ts';
+import { answer, routesOf } from '../../../observe/monitor/routes.ts';
 import { hasProgram } from '../../support/tier.ts';
 
 const DEPLOY = fileURLToPath(new URL('../../../deploy', import.meta.url));

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { KILL_KINDS, pickVictim } from '../../support/faults/kill-schedule.ts';
 
 const nodeWith = (id: number, running: boolean) => ({

@@ -2,7 +2,7 @@ import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { JournalFile } from '../../../node/journal/journal-file.ts';
+import { JournalFile } from '../../../observe/journal/journal-file.ts';
 import { NodeLogs } from '../../support/evidence/node-logs.ts';
 
 it('keeps the logs and events of a cluster that is already removed, without its secrets or its data', () => {

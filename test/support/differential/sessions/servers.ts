@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { connectionIdInGreeting } from '../../../../mysql/protocol/handshake.ts';
-import type { NodeState } from '../../../../node/status/status.ts';
+import type { NodeState } from '../../../../observe/status/status.ts';
 import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
 import { TestCluster } from '../../cluster.ts';
 import { createConnection } from '../../mysql-client.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { pollAfterRecoveries } from '../../../../cli/commands/node/node-restart.ts';
-import type { Reply } from '../../../../node/status/reply.ts';
+import type { Reply } from '../../../../observe/status/reply.ts';
 import { fakeCluster } from '../../../support/fakes/fake-cluster.ts';
 import { DOWN, master, nodes, up } from '../../../support/fakes/status-replies.ts';
 

@@ -7,9 +7,9 @@ import { nodeId } from '../../../../base/brands.ts';
 import { startStopped, stopNode } from '../../../../cli/commands/node/node-stop.ts';
 import { recordGivenFlags } from '../../../../cli/ignored-flags.ts';
 import { ensureNodes, planCluster, writeCluster, writeSecrets } from '../../../../cli/local/cluster-dir.ts';
-import { identify } from '../../../../node/pids/processes.ts';
 import { DirLock } from '../../../../node/process/dir-lock.ts';
-import type { Reply } from '../../../../node/status/reply.ts';
+import { identify } from '../../../../observe/pids/processes.ts';
+import type { Reply } from '../../../../observe/status/reply.ts';
 import { fakeCluster } from '../../../support/fakes/fake-cluster.ts';
 import { failedCall, master, nodes, up } from '../../../support/fakes/status-replies.ts';
 

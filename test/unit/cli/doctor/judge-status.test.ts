@@ -7,7 +7,7 @@ import { fatalError, mysqldError } from '../../../../cli/doctor/log-causes.ts';
 import { plain } from '../../../../cli/output.ts';
 import { statusText } from '../../../../cli/status-text.ts';
 import { slowTablesIn } from '../../../../mysqld/objects/keyless-tables.ts';
-import type { Reply } from '../../../../node/status/reply.ts';
+import type { Reply } from '../../../../observe/status/reply.ts';
 import { DOWN, MASTER, master, merge, retention, up } from '../../../support/fakes/status-replies.ts';
 
 const judge = (...replies: Reply[]) =>

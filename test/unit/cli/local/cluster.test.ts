@@ -21,9 +21,9 @@ import { checkNodeCount, prepareCluster, type StartFlags } from '../../../../cli
 import { killCluster, removeCluster, stopCluster } from '../../../../cli/local/cluster-stop.ts';
 import { managedNodes, managerOf } from '../../../../cli/local/manager.ts';
 import { readNodeConfig } from '../../../../config/config.ts';
-import { readLivePids } from '../../../../node/pids/pids-file.ts';
-import { identify, isAlive, processesOf } from '../../../../node/pids/processes.ts';
 import { checkDisk, portsOf } from '../../../../node/process/host-checks.ts';
+import { readLivePids } from '../../../../observe/pids/pids-file.ts';
+import { identify, isAlive, processesOf } from '../../../../observe/pids/processes.ts';
 import { freeOffset } from '../../../support/free-offset.ts';
 import { Arena, exitOf, until } from '../../node/process/fake/events.ts';
 

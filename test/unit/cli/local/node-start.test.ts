@@ -7,8 +7,8 @@ import { expect, it } from 'vitest';
 import { startNode } from '../../../../cli/local/node-start.ts';
 import { type NodeConfig, readNodeConfig } from '../../../../config/config.ts';
 import { ENTRY } from '../../../../node/entry.ts';
-import { processesWithConfig } from '../../../../node/pids/processes.ts';
 import { DirLock } from '../../../../node/process/dir-lock.ts';
+import { processesWithConfig } from '../../../../observe/pids/processes.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 import { Arena, exitOf, until } from '../../node/process/fake/events.ts';
 

@@ -8,8 +8,8 @@ import {
   notBack,
   restartRefusal,
 } from '../../../../cli/local/restart-plan.ts';
-import type { Reply } from '../../../../node/status/reply.ts';
-import { mergeStatus } from '../../../../node/status/status.ts';
+import type { Reply } from '../../../../observe/status/reply.ts';
+import { mergeStatus } from '../../../../observe/status/status.ts';
 import type { AgentReport, MemberStatus, NodeStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { replicaReport } from '../../../support/fakes/agent-report.ts';
 

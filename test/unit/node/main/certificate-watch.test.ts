@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { watchCertificates } from '../../../../node/main/certificate-watch.ts';
-import { mergeStatus } from '../../../../node/status/status.ts';
+import { mergeStatus } from '../../../../observe/status/status.ts';
 import type { CertificateStatus, NodeStatus } from '../../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { identify } from '../../../../node/pids/processes.ts';
 import { readApplyState, writeApplyState } from '../../../../node/process/apply-request.ts';
+import { identify } from '../../../../observe/pids/processes.ts';
 
 it('Only the supervisor that wrote the file is asked to apply, and only if it runs this installation.', () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-apply-'));

@@ -3,6 +3,8 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
+import { DirLock } from '../../../../node/process/dir-lock.ts';
+import { Launcher } from '../../../../node/process/launcher.ts';
 import {
   belongsTo,
   identify,
@@ -13,9 +15,7 @@ import {
   signalProcess,
   startTicksOf,
   waitGone,
-} from '../../../../node/pids/processes.ts';
-import { DirLock } from '../../../../node/process/dir-lock.ts';
-import { Launcher } from '../../../../node/process/launcher.ts';
+} from '../../../../observe/pids/processes.ts';
 import { Arena, exitOf, until } from './fake/events.ts';
 
 let arena: Arena;

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { NodePids } from '../../../../base/messages/ipc.ts';
-import { allPids, readLivePids } from '../../../../node/pids/pids-file.ts';
-import { identify, isAlive, type ProcessId, waitGone } from '../../../../node/pids/processes.ts';
 import { afterDeath, LIFE_MS_GOOD, NO_DEATHS } from '../../../../node/process/restart-policy.ts';
+import { allPids, readLivePids } from '../../../../observe/pids/pids-file.ts';
+import { identify, isAlive, type ProcessId, waitGone } from '../../../../observe/pids/processes.ts';
 import { Arena, exitOf, until } from './fake/events.ts';
 
 let arena: Arena;

@@ -7,7 +7,7 @@ import { added, copied, elected, joined, removed, replaced, serving } from '../.
 import { listText, memberList } from '../../../../../cli/member/list.ts';
 import { type Goal, type MemberAccess, reach } from '../../../../../cli/member/reach.ts';
 import { type Seen, seenOf, whomToAsk } from '../../../../../cli/member/seen.ts';
-import type { Reply } from '../../../../../node/status/reply.ts';
+import type { Reply } from '../../../../../observe/status/reply.ts';
 import type {
   MemberChange,
   MemberKind,

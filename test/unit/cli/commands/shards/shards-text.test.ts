@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { shardsText } from '../../../../../cli/commands/shards/shards-text.ts';
-import { verdictOf } from '../../../../../node/status/verdict.ts';
+import { verdictOf } from '../../../../../observe/status/verdict.ts';
 import { DOWN, master, merge, up } from '../../../../support/fakes/status-replies.ts';
 
 test('each shard has a row, and each one with a problem has a line below the table', () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { vi } from 'vitest';
-import { killAllOf } from '../../../../../node/pids/processes.ts';
+import { killAllOf } from '../../../../../observe/pids/processes.ts';
 
 export type Event = Readonly<{
   who: string;
