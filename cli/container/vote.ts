@@ -7,10 +7,10 @@ import { systemClock as clock } from '../../base/system/system-clock.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { ElectionRule } from '../../proto/binlogsvr-types.ts';
 import { clusterAt } from '../cluster-client.ts';
-import { RemoteMembers } from '../member/access.ts';
-import { added, joined, serving } from '../member/goals.ts';
-import { reach } from '../member/reach.ts';
-import { memberIn, statusIn } from '../member/seen.ts';
+import { RemoteMembers } from '../commands/member/access.ts';
+import { added, joined, serving } from '../commands/member/goals.ts';
+import { reach } from '../commands/member/reach.ts';
+import { memberIn, statusIn } from '../commands/member/seen.ts';
 import { say } from '../output.ts';
 
 /** deploy/container/health.sh fails while this file exists. */

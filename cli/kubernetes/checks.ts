@@ -7,7 +7,7 @@ import { parseNodeConfig } from '../../config/config.ts';
 import { findMysqld } from '../../config/install/mysql-provision.ts';
 import { requireNoFaults, validateWithMysqld } from '../../config/mysqld/validate.ts';
 import { SECRET_LENGTH_MIN } from '../../config/secret-file.ts';
-import type { ReachOptions } from '../member/reach.ts';
+import type { ReachOptions } from '../commands/member/reach.ts';
 import { say } from '../output.ts';
 import type { Kubernetes, StatefulSet } from './api.ts';
 import { podConfig } from './pod-config.ts';

@@ -5,9 +5,9 @@ import { ownSuspicion } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
 import { POD_NODES_MAX } from '../../observe/status/size-status.ts';
 import { wantedVotersIn } from '../../observe/status/status.ts';
-import { added, joined, removed, serving } from '../member/goals.ts';
-import { type MemberAccess, type ReachOptions, reach } from '../member/reach.ts';
-import { isSettled, memberIn, type Seen, statusIn, unfinished } from '../member/seen.ts';
+import { added, joined, removed, serving } from '../commands/member/goals.ts';
+import { type MemberAccess, type ReachOptions, reach } from '../commands/member/reach.ts';
+import { isSettled, memberIn, type Seen, statusIn, unfinished } from '../commands/member/seen.ts';
 import { idsUpTo } from './release.ts';
 
 /** A node may be unhealthy for a moment, for example just after a switchover. */

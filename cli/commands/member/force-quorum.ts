@@ -4,13 +4,13 @@ import { SURVIVORS_MAX } from '../../../binlogsvr/core/members/force-quorum.ts';
 import type { MemberStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { type ClusterClient, isMaster, viewsIn } from '../../cluster-client.ts';
 import { absoluteDir, existingCluster } from '../../local/cluster-dir.ts';
-import { RemoteMembers } from '../../member/access.ts';
-import { removed } from '../../member/goals.ts';
-import { listText, memberList } from '../../member/list.ts';
-import { dropNode, lockMembers } from '../../member/one-machine.ts';
-import { reach } from '../../member/reach.ts';
-import { type Seen, statusIn } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
+import { RemoteMembers } from './access.ts';
+import { removed } from './goals.ts';
+import { listText, memberList } from './list.ts';
+import { dropNode, lockMembers } from './one-machine.ts';
+import { reach } from './reach.ts';
+import { type Seen, statusIn } from './seen.ts';
 
 export type ForceOptions = Readonly<{
   othersAreLostForEver?: true;

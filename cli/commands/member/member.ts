@@ -8,33 +8,16 @@ import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { absoluteDir, existingCluster, nodeDirOf } from '../../local/cluster-dir.ts';
 import { askNodeToStop, startNode } from '../../local/node-start.ts';
-import { RemoteMembers } from '../../member/access.ts';
-import {
-  added,
-  copied,
-  elected,
-  joined,
-  maintained,
-  noMember,
-  removed,
-  replaced,
-  serving,
-} from '../../member/goals.ts';
-import { listText, memberList } from '../../member/list.ts';
-import {
-  beginNode,
-  dropNode,
-  finishNode,
-  lockMembers,
-  requireManager,
-  unfinishedNode,
-} from '../../member/one-machine.ts';
-import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../member/reach.ts';
-import { memberIn, type Seen } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
 import { whereFlag } from '../../program-flags.ts';
 import { requireKnown } from '../../status-source.ts';
 import { confirmLongStatements } from '../node/long-statements.ts';
+import { RemoteMembers } from './access.ts';
+import { added, copied, elected, joined, maintained, noMember, removed, replaced, serving } from './goals.ts';
+import { listText, memberList } from './list.ts';
+import { beginNode, dropNode, finishNode, lockMembers, requireManager, unfinishedNode } from './one-machine.ts';
+import { type Goal, type MemberAccess, type ReachOptions, reach } from './reach.ts';
+import { memberIn, type Seen } from './seen.ts';
 
 /** The `phxsql member`, `learner` and `maintenance` commands. */
 

@@ -46,7 +46,7 @@ import {
 } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
 import { whereFlag } from '../../program-flags.ts';
-import { awaitPoolReload } from '../../warm/pool-reload.ts';
+import { awaitPoolReload } from '../warm/pool-reload.ts';
 import { isAtTerminal } from './long-statements.ts';
 import { keepsContainerAlive } from './restart-in-place.ts';
 import { makeWay, requireFreeWay } from './switchover.ts';

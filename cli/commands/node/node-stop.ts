@@ -14,8 +14,8 @@ import { absoluteDir, existingCluster, withStopped, writeCluster } from '../../l
 import { killedField, warnIfKilled } from '../../local/killed-servers.ts';
 import { askNodeToStop, startNode } from '../../local/node-start.ts';
 import { notBack, restartRefusal } from '../../local/restart-plan.ts';
-import { lockMembers, requireManager } from '../../member/one-machine.ts';
 import { report } from '../../output.ts';
+import { lockMembers, requireManager } from '../member/one-machine.ts';
 import { pollAfterRecoveries, requireAgreement, until, untilStopped } from './node-restart.ts';
 import { makeWay } from './switchover.ts';
 

@@ -9,7 +9,7 @@ import type { ClusterClient, Polled } from '../../cluster-client.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { LostHistograms } from '../../lost-histograms.ts';
 import { isVerbose, print, printJson, say, worded } from '../../output.ts';
-import { warmSuccessor } from '../../warm/warm-successor.ts';
+import { warmSuccessor } from '../warm/warm-successor.ts';
 import { type Consent, confirmLongStatements, requireNoReplicatedDdl } from './long-statements.ts';
 
 export type SwitchoverOptions = Readonly<{

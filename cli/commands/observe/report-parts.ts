@@ -13,10 +13,10 @@ import { readLogs } from '../../../observe/log-reader.ts';
 import { type MissingPart, type Part, REPORT_BYTES_MAX } from '../../../observe/report/archive.ts';
 import { ReportFilter } from '../../../observe/report/report-filter.ts';
 import { mysqlTexts, ownVocabulary } from '../../../observe/report/vocabulary.ts';
-import { judgeHungDisks } from '../../doctor/hung-disks.ts';
 import { say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { filesOf } from '../cluster/config.ts';
+import { judgeHungDisks } from '../doctor/hung-disks.ts';
 
 /** Only these logs are read, because a user may have put the slow log or the general log into the same folder. */
 const PROCESSES = ['mysqld', 'agent', 'binlogsvr', 'supervisor', 'proxy', 'monitor', 'archiver'];

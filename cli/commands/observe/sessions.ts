@@ -1,9 +1,9 @@
 import { oneLine } from '../../../base/text/one-line.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';
-import { listClusterSessions } from '../../sessions/cluster-sessions.ts';
-import { sessionsText } from '../../sessions/sessions-text.ts';
 import type { Where } from '../../status-source.ts';
+import { listClusterSessions } from '../sessions/cluster-sessions.ts';
+import { sessionsText } from '../sessions/sessions-text.ts';
 
 export type SessionsOptions = Where & Readonly<{ json?: true; active?: true }>;
 

@@ -20,10 +20,10 @@ import {
 import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
 import { LostHistograms } from '../../lost-histograms.ts';
-import { RemoteMembers } from '../../member/access.ts';
-import { maintained } from '../../member/goals.ts';
-import { reach } from '../../member/reach.ts';
 import { print, printJson, say as sayLines } from '../../output.ts';
+import { RemoteMembers } from '../member/access.ts';
+import { maintained } from '../member/goals.ts';
+import { reach } from '../member/reach.ts';
 
 export type VerifyFlags = Readonly<{
   table?: readonly string[];

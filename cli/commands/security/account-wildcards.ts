@@ -16,9 +16,9 @@ import {
 import { accountName, grantStatements, VERIFY_ACCOUNT } from '../../../mysqld/accounts/service-accounts.ts';
 import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
-import { grantText, patternGrants } from '../../doctor/wildcard-grants.ts';
 import { report } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
+import { grantText, patternGrants } from '../doctor/wildcard-grants.ts';
 import { openMasterSession } from './master-session.ts';
 
 export type WildcardsOptions = Where & Readonly<{ yes?: true; json?: true }>;

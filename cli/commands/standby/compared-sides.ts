@@ -12,7 +12,7 @@ import { askSiteOnce, openSite } from '../../../mysqld/host/connections/site-ses
 import { SourceSession } from '../../../mysqld/host/connections/source-session.ts';
 import { ownSiteOf } from '../../../mysqld/site-facts.ts';
 import type { Source } from '../../../mysqld/standby-source.ts';
-import { sourceAddress } from '../../doctor/account-hosts.ts';
+import { sourceAddress } from '../doctor/account-hosts.ts';
 import type { StandbyClient, StandbyState } from './standby-client.ts';
 
 const NO_READER = new PhxError('CONFIG_INVALID', 'The standby has no password with which it could read the source.', {

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Finding } from '../../../cli/doctor/finding.ts';
+import type { Finding } from '../../../cli/commands/doctor/finding.ts';
 import type { MergedEntry } from '../../../observe/journal/merge.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';

@@ -6,7 +6,11 @@ import type { Connection } from 'mysql2/promise';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { CDC_ROLE } from '../../../base/accounts.ts';
 import { clusterAt } from '../../../cli/cluster-client.ts';
-import { type ClusterSession, listClusterSessions, type SessionList } from '../../../cli/sessions/cluster-sessions.ts';
+import {
+  type ClusterSession,
+  listClusterSessions,
+  type SessionList,
+} from '../../../cli/commands/sessions/cluster-sessions.ts';
 import { type HostPort, kill, type TestCluster } from '../../support/cluster.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';

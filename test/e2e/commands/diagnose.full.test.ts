@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { Finding } from '../../../cli/doctor/finding.ts';
+import type { Finding } from '../../../cli/commands/doctor/finding.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
 import type { MergedEntry } from '../../../observe/journal/merge.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ENGINES_SQL } from '../../../cli/doctor/local.ts';
+import { ENGINES_SQL } from '../../../cli/commands/doctor/local.ts';
 import { buildProgram } from '../../../cli/program.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';

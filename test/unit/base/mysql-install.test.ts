@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { atLeast, farBehindWarning, isOlder, parseMysqlVersion } from '../../../base/mysql-install.ts';
-import { judgeMysqlSeries } from '../../../cli/doctor/mysql-series.ts';
+import { judgeMysqlSeries } from '../../../cli/commands/doctor/mysql-series.ts';
 import { compareSeries, seriesOf } from '../../../mysql/series.ts';
 import { sameSeries } from '../../../mysqld/clone/clone-donor.ts';
 import type { Reply } from '../../../observe/status/reply.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { noMember } from '../../../cli/member/goals.ts';
+import { noMember } from '../../../cli/commands/member/goals.ts';
 import { endedWithContainer, isGone } from '../../chaos/docker/containers.ts';
 
 it('a node is gone when most of the others know of no such member', () => {

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { on } from 'node:events';
 import { expect, test } from 'vitest';
-import { judgeIncidents } from '../../../cli/doctor/incidents.ts';
+import { judgeIncidents } from '../../../cli/commands/doctor/incidents.ts';
 import { Client, FakeBackend } from './fakes.ts';
 
 const source = (path: string): string => JSON.stringify(import.meta.resolve(`../../../${path}`));

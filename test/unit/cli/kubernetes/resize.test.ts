@@ -2,10 +2,10 @@
 
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
+import type { MemberAccess, ReachOptions } from '../../../../cli/commands/member/reach.ts';
+import { seenOf } from '../../../../cli/commands/member/seen.ts';
 import { grow, shrink } from '../../../../cli/kubernetes/resize.ts';
 import { planCluster } from '../../../../cli/local/cluster-dir.ts';
-import type { MemberAccess, ReachOptions } from '../../../../cli/member/reach.ts';
-import { seenOf } from '../../../../cli/member/seen.ts';
 import type { MemberKind, MemberOutcome, MemberStatus } from '../../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { DOWN, MASTER, up } from '../../../support/fakes/status-replies.ts';

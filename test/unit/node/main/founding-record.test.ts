@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
-import { judgeFoundingRecord } from '../../../../cli/doctor/local.ts';
+import { judgeFoundingRecord } from '../../../../cli/commands/doctor/local.ts';
 import { FoundingRecord, type RecordConfig } from '../../../../node/main/founding-record.ts';
 
 const NOW = Date.parse('2027-01-10T12:00:00Z');

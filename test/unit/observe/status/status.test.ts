@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
+import { warning } from '../../../../cli/commands/doctor/finding.ts';
 import { findingsText } from '../../../../cli/commands/observe/doctor.ts';
 import { resultText } from '../../../../cli/commands/observe/verify.ts';
-import { warning } from '../../../../cli/doctor/finding.ts';
 import { entryText } from '../../../../cli/event-text.ts';
 import { plain } from '../../../../cli/output.ts';
 import { isReady, statusLine, statusText } from '../../../../cli/status-text.ts';

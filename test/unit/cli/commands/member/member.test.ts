@@ -2,11 +2,19 @@ import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../../../../base/brands.ts';
 import { PhxError } from '../../../../../base/errors.ts';
 import { plan } from '../../../../../cli/commands/member/force-quorum.ts';
+import {
+  added,
+  copied,
+  elected,
+  joined,
+  removed,
+  replaced,
+  serving,
+} from '../../../../../cli/commands/member/goals.ts';
+import { listText, memberList } from '../../../../../cli/commands/member/list.ts';
+import { type Goal, type MemberAccess, reach } from '../../../../../cli/commands/member/reach.ts';
+import { type Seen, seenOf, whomToAsk } from '../../../../../cli/commands/member/seen.ts';
 import { planCluster, withNewNode, withoutNode } from '../../../../../cli/local/cluster-dir.ts';
-import { added, copied, elected, joined, removed, replaced, serving } from '../../../../../cli/member/goals.ts';
-import { listText, memberList } from '../../../../../cli/member/list.ts';
-import { type Goal, type MemberAccess, reach } from '../../../../../cli/member/reach.ts';
-import { type Seen, seenOf, whomToAsk } from '../../../../../cli/member/seen.ts';
 import type { Reply } from '../../../../../observe/status/reply.ts';
 import type {
   MemberChange,

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { disksUnder } from '../../../../../base/system/disk-space.ts';
-import { type Answer, judgeCluster } from '../../../../../cli/doctor/judge-cluster.ts';
-import { judgeBufferPool, judgeDisk, judgeSpace } from '../../../../../cli/doctor/local.ts';
-import { judgePorts } from '../../../../../cli/doctor/ports.ts';
+import { type Answer, judgeCluster } from '../../../../../cli/commands/doctor/judge-cluster.ts';
+import { judgeBufferPool, judgeDisk, judgeSpace } from '../../../../../cli/commands/doctor/local.ts';
+import { judgePorts } from '../../../../../cli/commands/doctor/ports.ts';
 import type { MemberStatus, NodeStatus } from '../../../../../proto/binlogsvr-types.ts';
 
 const member = (node: number, more: Partial<MemberStatus> = {}) => ({ node, kind: 'voter', ...more }) as MemberStatus;
