@@ -105,6 +105,20 @@ const folderImports: Rule = (file) => {
     .map((target) => `imports ${target}`);
 };
 
+/** An auditor of these folders need not read the features beside them (docs/ARCHITECTURE.md, "What to audit"). */
+const BORDERS: readonly (readonly [inside: RegExp, outside: RegExp])[] = [
+  [/^binlogsvr\/core\//, /^binlogsvr\/(?!core\/)/],
+  // mastership.ts starts and stops the master's features, and so is the one door.
+  [/^agent\/(recovery\/|roles\/(?!mastership\.ts))/, /^agent\/(tasks|events|stalls|standby)\//],
+];
+
+const coreBorder: Rule = (file) =>
+  BORDERS.filter(([inside]) => isTypeScript(file) && inside.test(file.path)).flatMap(([, outside]) =>
+    targetsOf(file)
+      .filter((target) => outside.test(target))
+      .map((target) => `is audited, and imports ${target}, which is not`),
+  );
+
 const oneMysqlClient: Rule = ({ path, text }) =>
   folderOf(path) in MAY_IMPORT &&
   path !== 'base/system/mysql-connection.ts' &&
@@ -135,8 +149,9 @@ const fileGraph = (files: readonly Source[]): Graph => new Map(files.map((file) 
 
 /** Says which folders each folder inside `component` imports. The component's own top-level files count as one folder. */
 function folderGraph(files: readonly Source[], component: string): Graph {
-  const isInside = (path: string): boolean => folderOf(path) === component;
-  const partOf = (path: string): string => dirname(path).split('/').slice(0, 2).join('/');
+  const isInside = (path: string): boolean => path.startsWith(`${component}/`);
+  const depth = component.split('/').length + 1;
+  const partOf = (path: string): string => dirname(path).split('/').slice(0, depth).join('/');
   const graph = new Map<string, readonly string[]>();
   for (const file of files.filter(({ path }) => isInside(path))) {
     const own = partOf(file.path);
@@ -279,6 +294,7 @@ const citations: Rule = ({ text }) =>
 
 const RULES: Readonly<Record<string, Rule>> = {
   'imports only folders below it': folderImports,
+  'the core imports no feature': coreBorder,
   'opens mysql2 in one way': oneMysqlClient,
   'imports name the file': importForm,
   'no default exports': noDefaultExport,
@@ -321,10 +337,13 @@ describe('every file', () => {
   });
 
   // Elsewhere, the top-level files both assemble the folders and serve them.
-  it.each(Object.keys(MAY_IMPORT))('of %s/ is part of no cycle among sibling folders', (component) => {
-    const inFolders = files.filter((file) => isTypeScript(file) && dirname(file.path) !== component);
-    expect(findCycle(folderGraph(inFolders, component))).toEqual([]);
-  });
+  it.each([...Object.keys(MAY_IMPORT), 'binlogsvr/core'])(
+    'of %s/ is part of no cycle among sibling folders',
+    (component) => {
+      const inFolders = files.filter((file) => isTypeScript(file) && dirname(file.path) !== component);
+      expect(findCycle(folderGraph(inFolders, component))).toEqual([]);
+    },
+  );
 
   it('is where MAY_IMPORT knows its folder', () => {
     const folders = new Set(
@@ -364,6 +383,9 @@ describe('the rules themselves', () => {
     ['mysql -> agent, later', folderImports, file('mysql/a.ts', "await import('../agent/x.ts')"), false],
     ['sync -> cli, many lines', folderImports, file('sync/a.ts', "import {\n  x,\n} from '../cli/x.ts';"), false],
     ['proxy re-exports cli', folderImports, file('proxy/a.ts', "export { x } from '../cli/x.ts';"), false],
+    ['core -> its own', coreBorder, file('binlogsvr/core/log/a.ts', "import { x } from '../state/x.ts';"), true],
+    ['core -> dump', coreBorder, file('binlogsvr/core/a.ts', "import type { X } from '../dump/x.ts';"), false],
+    ['recovery -> a task', coreBorder, file('agent/recovery/a.ts', "import { x } from '../tasks/x.ts';"), false],
     ['mysql2 opened', oneMysqlClient, file('cli/a.ts', "import { createConnection } from 'mysql2/promise';"), false],
     ['a type of mysql2', oneMysqlClient, file('cli/a.ts', "import type { Connection } from 'mysql2/promise';"), true],
     ['no suffix', importForm, file('base/a.ts', "import { x } from './x';"), false],
