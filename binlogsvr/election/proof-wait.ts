@@ -72,7 +72,7 @@ export class ProofWait implements Disposable {
   /** Returns why that node may not take over yet, or ''. */
   objection(node: number): string {
     if (this.isClose(node)) return '';
-    return `${lacks(this.#p.state(), node)}. The comparison goes on; to wait longer for it, use phxsql switchover --timeout 3600`;
+    return `${lacks(this.#p.state(), node)}. The comparison goes on; to wait longer for it, use phxsql switchover ${node} --timeout 3600`;
   }
 
   /** Says what becomes of the nodes that differ, as a sentence, or returns ''. */

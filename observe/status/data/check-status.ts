@@ -209,7 +209,10 @@ export function alarmOf(difference: Difference, master: number, repair: RepairSt
   const what = differenceText(difference, reference);
   if (!isAlarm(difference)) return { what, next: REBUILD_ADVICE };
   if (state === 'pending')
-    return { what, next: 'The cluster is finding out which master has written it. It needs that node, and one other.' };
+    return {
+      what,
+      next: 'The cluster is finding out which master has written it. That master and one other node must run for this.',
+    };
   if (state === 'automatic') {
     const leaves = right.includes(master) ? '' : 'The master switches over first. ';
     const waits = why === '' ? '' : ` At present, ${why}.`;
