@@ -9,14 +9,17 @@ const DISTANT_MS = 3;
 export const TABLES_AT_ONCE = 32;
 
 export class ReadAhead {
-  readonly #readsRows: boolean;
+  readonly #rowsMax: number;
   #batch: Readonly<{ snapshot: Snapshot; keys: ReadonlySet<string> }> | null = null;
   /** The tables of a batch that has failed are read one by one, which shows whose fault it was. */
   #failed: ReadonlySet<string> = new Set();
 
-  /** With `readsRows`, distant nodes also hash the small tables ahead. That saves round trips, but wastes some work. */
-  constructor({ readsRows }: Readonly<{ readsRows: boolean }>) {
-    this.#readsRows = readsRows;
+  /**
+   * Distant nodes also hash the tables ahead that fit into one chunk, and have fewer than `rowsMax` rows. That saves round
+   * trips, but wastes that many rows of each larger table.
+   */
+  constructor({ rowsMax }: Readonly<{ rowsMax: number }>) {
+    this.#rowsMax = rowsMax;
   }
 
   /** Call this before the comparison of `subjects[at]` begins. If it returns false, the snapshot must be closed. */
@@ -41,6 +44,7 @@ export class ReadAhead {
   async #fetch(reader: NodeReader, tables: readonly Subject[]): Promise<void> {
     await reader.describeAhead(tables);
     const { roundTripMs } = reader;
-    if (this.#readsRows && roundTripMs > DISTANT_MS) await reader.readAhead(new ChunkSize().next(roundTripMs, 1));
+    const rows = Math.min(this.#rowsMax, new ChunkSize().next(roundTripMs, 1));
+    if (rows > 0 && roundTripMs > DISTANT_MS) await reader.readAhead(rows);
   }
 }

@@ -40,6 +40,8 @@ const ROUND_MS = 200;
 const ROUND_MS_MAX = 2_000;
 /** A round may read for this long to get through the tables whose definitions it has fetched. */
 const BATCH_MS_MAX = 4 * ROUND_MS;
+/** A snapshot takes about ten round trips. So a round may last this many more while a switchover waits for many tables. */
+const URGENT_ROUND_TRIPS = 30;
 /** The proof takes few tables at once, because it pauses after them in proportion, and new DDL waits for that pause. */
 const PROOF_TABLES = 12;
 /** While a switchover waits, a node that does not answer within this time is left out. It doubles while all are. */
@@ -96,7 +98,9 @@ export class Checker {
   /** It is replaced when the first reply of this node shows what the last master has left. */
   #schedule = new Schedule(null);
   readonly #survey = new Survey();
-  readonly #ahead = new ReadAhead({ readsRows: false });
+  readonly #ahead = new ReadAhead({ rowsMax: 0 });
+  /** A switchover may wait for the proof, and a round trip for each table of a migration would take minutes. */
+  readonly #aheadOfProof = new ReadAhead({ rowsMax: 1000 });
   #isLoaded = false;
   #saved = { state: checkStateOf(''), at: Number.NEGATIVE_INFINITY };
   #hasProgressed = false;
@@ -365,12 +369,13 @@ export class Checker {
   }
 
   /** Returns a function that tells whether the round that begins now may go on, if it may cost `limitMs`. */
-  #timeLimit({ masterHeldMs }: Snapshot): (limitMs: number) => boolean {
+  #timeLimit({ masterHeldMs }: Snapshot): (limitMs: number, extraMs?: number) => boolean {
     const { clock, log, config } = this.#options;
-    const until = clock.now() + Math.min(ROUND_MS_MAX, config.snapshotMsMax);
+    const began = clock.now();
     const costMs = this.#meter();
     log.debug('the check has a snapshot', { heldMs: Math.round(masterHeldMs) });
-    return (limitMs) => costMs() < limitMs && clock.now() < until;
+    return (limitMs, extraMs = 0) =>
+      costMs() < limitMs + extraMs && clock.now() - began < Math.min(ROUND_MS_MAX + extraMs, config.snapshotMsMax);
   }
 
   async #read(snapshot: Snapshot): Promise<void> {
@@ -401,11 +406,14 @@ export class Checker {
     const prover = this.#prover;
     await prover.takeDemand(snapshot);
     const hasTime = this.#timeLimit(snapshot);
+    const roundTripMs = Math.max(...snapshot.readers.map((reader) => reader.roundTripMs));
+    let extraMs = 0;
     do {
       const count = prover.isUrgent ? TABLES_AT_ONCE : PROOF_TABLES;
       const batch = this.#proving === null ? prover.next(snapshot, count) : [this.#proving.task];
       const subjects = batch.map(({ subject }) => subject);
-      if (batch.length === 0 || !(await this.#ahead.prepare(snapshot, subjects, 0))) return;
+      if (batch.length === 0 || !(await this.#aheadOfProof.prepare(snapshot, subjects, 0))) return;
+      extraMs = batch.length === TABLES_AT_ONCE ? URGENT_ROUND_TRIPS * roundTripMs : 0;
       for (const task of batch) {
         const work = prover.workOn(task, snapshot);
         const { comparison } = work;
@@ -415,9 +423,9 @@ export class Checker {
           this.#ended(comparison, work.position);
           prover.ended(work);
         }
-        if (step.needsSnapshot || !hasTime(BATCH_MS_MAX)) return;
+        if (step.needsSnapshot || !hasTime(BATCH_MS_MAX, extraMs)) return;
       }
-    } while (hasTime(prover.isUrgent ? BATCH_MS_MAX : ROUND_MS));
+    } while (hasTime(prover.isUrgent ? BATCH_MS_MAX : ROUND_MS, extraMs));
   }
 
   /** Continues a comparison to the end of its next chunk, which finishes a small table. Returns the last step. */

@@ -82,7 +82,7 @@ export class Verification {
   readonly #skipped = new Map<string, string>();
   readonly #unreadable: UnreadableTable[] = [];
   readonly #isolated = new Set<number>();
-  readonly #ahead = new ReadAhead({ readsRows: true });
+  readonly #ahead = new ReadAhead({ rowsMax: Number.POSITIVE_INFINITY });
   #current: Comparison | null = null;
   #knownRight: readonly number[] = [];
   #snapshots = 0;

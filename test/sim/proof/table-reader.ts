@@ -77,6 +77,7 @@ class TableReader implements Partial<NodeReader> {
       return changed.map((table) => ({ ...table, changedMsAgo: 0, bytes: bytesOf(table) }));
     });
   readonly describeAhead: NodeReader['describeAhead'] = async () => {};
+  readonly readAhead: NodeReader['readAhead'] = async () => {};
   readonly describe: NodeReader['describe'] = async () => [];
   readonly ask: NodeReader['ask'] = async (sql) =>
     sql.includes('STORED GENERATED') ? [{ s: SCHEMA, t: RISKY_TABLE }] : [];
