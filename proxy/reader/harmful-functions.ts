@@ -18,8 +18,17 @@ const AGE_MS_MAX = 1000;
 const SAME_START_MS = 3000;
 const COUNTERS_SQL = `SHOW GLOBAL STATUS WHERE Variable_name IN ('Uptime', 'Com_create_function', 'Com_drop_function',
   'Com_create_procedure', 'Com_drop_procedure', 'Com_create_view', 'Com_drop_view', 'Com_rename_table', 'Com_drop_db')`;
-const CANDIDATES_SQL = `SELECT ROUTINE_SCHEMA, ROUTINE_NAME FROM information_schema.ROUTINES
-  WHERE ROUTINE_TYPE = 'FUNCTION' AND REGEXP_LIKE(ROUTINE_DEFINITION, '(?<![a-z_])(KILL|XA|CALL)(?![a-z_])', 'i') LIMIT 10000`;
+const text = (column: string): string => `CONVERT(${column} USING utf8mb4) COLLATE utf8mb4_general_ci`;
+/**
+ * Readers wait while each candidate is read, so the server leaves out all functions that cannot lead to either word. It
+ * follows calls only from procedures, because the callers of a harmful function are looked up afterwards.
+ */
+const CANDIDATES_SQL = `WITH RECURSIVE found (db, name, type) AS (
+    SELECT ROUTINE_SCHEMA, ROUTINE_NAME, ROUTINE_TYPE FROM information_schema.ROUTINES
+    WHERE REGEXP_LIKE(ROUTINE_DEFINITION, '(?<![a-z_])(KILL|XA)(?![a-z_])', 'i')
+    UNION SELECT ROUTINE_SCHEMA, ROUTINE_NAME, ROUTINE_TYPE FROM found JOIN information_schema.ROUTINES
+    ON found.type = 'PROCEDURE' AND LOCATE(${text('found.name')}, ${text('ROUTINE_DEFINITION')}) > 0)
+  SELECT db, name FROM found WHERE type = 'FUNCTION' LIMIT 10000`;
 
 /** `what` names the function and its harm. */
 export type Harm = Readonly<{ names: RegExp; what: string }>;
@@ -74,7 +83,10 @@ export class HarmfulFunctions {
       // A cluster gets this function from its first master of this release.
       const callers = await this.#accounts.query(server, `SELECT mysql.${CALLERS_FUNCTION}(${literal(name)})`, 'slow');
       const names: string[] = JSON.parse(callers?.[0]?.[0] ?? '[]');
-      harms.push({ names: patternOf([name, ...names]), what: `what can call the function ${name}, and so ${what}` });
+      harms.push({
+        names: patternOf([name, ...names]),
+        what: `a statement that can reach the function ${name}, because that leads to ${what}`,
+      });
     }
     Object.assign(known, { harms, counts, startedAt });
   }

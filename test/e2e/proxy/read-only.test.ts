@@ -214,7 +214,7 @@ describe('the read-only port on a replica', () => {
       await connection.query('SELECT 1');
       await servers.both(`CREATE DATABASE f;
       CREATE FUNCTION f.commits() RETURNS INT BEGIN xa/**/commit 'prepared'; RETURN 1; END;
-      CREATE PROCEDURE f.ends() KILL QUERY 999999;
+      CREATE PROCEDURE f.kills() KILL QUERY 999999; CREATE PROCEDURE f.ends() CALL KILLS();
       CREATE FUNCTION f.убить() RETURNS INT BEGIN CALL ends(); RETURN 1; END;
       CREATE FUNCTION f.wraps() RETURNS INT RETURN f.COMMITS();
       CREATE VIEW f.inner_view AS SELECT f.wraps() AS n;
@@ -231,8 +231,10 @@ describe('the read-only port on a replica', () => {
         'SELECT * FROM f.outer_view',
         'SHOW TABLES WHERE f.commits()',
       ]) {
-        await expect(connection.query(sql), sql).rejects.toThrow('what can call the function commits, and so XA');
-        await expect(connection.execute(sql), sql).rejects.toThrow('what can call the function commits');
+        await expect(connection.query(sql), sql).rejects.toThrow(
+          'can reach the function commits, because that leads to XA',
+        );
+        await expect(connection.execute(sql), sql).rejects.toThrow('can reach the function commits');
       }
       expect([await refuses('CALL f.reads_view()'), await refuses("PREPARE s FROM 'TABLE f.outer_view'")]).toEqual([
         true,
