@@ -146,6 +146,8 @@ describe('a statement that all replicas apply wrongly', () => {
     await write(`SET time_zone = '+14:00'; BEGIN; INSERT INTO s.visits VALUES ();
       INSERT INTO ${table} (id, at) VALUES (1, '2026-01-02 00:00'); COMMIT`);
     const read = await write(days);
+    // A commit that is only in the redo log's buffer would be applied again after the crash, as on a replica.
+    await cluster.adminQuery(first.id, 'FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS');
     process.kill(cluster.managerPid, 'SIGSTOP');
     try {
       await cluster.killNode(first.id);
