@@ -10,7 +10,7 @@ import { SessionOver } from '../split/servers/session-opener.ts';
 import { connectionIdOf, type KillRequest, parseKill } from '../split/sql/kill-statement.ts';
 import { DEFAULT_TEXT_MODE, lex } from '../split/sql/lexer.ts';
 import { kindOfCharset } from '../split/state/session-state.ts';
-import type { Harm, HarmfulFunctions } from './harmful-functions.ts';
+import type { Harm, HarmfulFunctions, Listing } from './harmful-functions.ts';
 import type { ReaderHost } from './host.ts';
 import type { Placed } from './login.ts';
 import { type Permission, permissionOfCommand, permissionOfText } from './master-rules.ts';
@@ -26,6 +26,7 @@ import {
   type Word,
   wordsOf,
 } from './statement-text.ts';
+import { namesNoCode, UncheckedCode } from './unchecked-code.ts';
 
 export type Verdict = Readonly<
   /** With 'statement', the master's session has to be made read-only first. */
@@ -62,13 +63,18 @@ export class Judge {
   readonly #placed: Placed;
   readonly #procedures: Procedures;
   readonly #functions: HarmfulFunctions;
+  readonly #unchecked: UncheckedCode;
   readonly #usual: Reading;
   #mayBeWritable = true;
 
-  constructor(placed: Placed, { procedures, functions }: Pick<ReaderHost, 'procedures' | 'functions'>) {
+  constructor(
+    placed: Placed,
+    { procedures, functions, shared }: Pick<ReaderHost, 'procedures' | 'functions' | 'shared'>,
+  ) {
     this.#placed = placed;
     this.#procedures = procedures;
     this.#functions = functions;
+    this.#unchecked = new UncheckedCode(placed, functions, shared.clock);
     this.#usual = { ...USUAL_MODE, version: versionNumber(placed.server.connection.greeting.serverVersion) };
   }
 
@@ -92,10 +98,23 @@ export class Judge {
   /** Judges one statement. If it is not `whole`, `sql` is its beginning. */
   ofText(sql: Buffer, whole: boolean): Verdict | Promise<Verdict> {
     const { role, target } = this.#placed;
-    const harms = role === 'master as itself' ? [] : this.#functions.at(target, this.#usual.version);
-    const judge = (known: readonly Harm[]): Verdict | Promise<Verdict> =>
-      this.#ofHarms(sql, whole, known) ?? this.#ofWords(sql, whole);
-    return harms instanceof Promise ? harms.then(judge) : judge(harms);
+    const listing = role === 'master as itself' ? [] : this.#functions.at(target, this.#usual.version);
+    const judge = (known: Listing): Verdict | Promise<Verdict> =>
+      typeof known === 'string'
+        ? this.#withoutList(sql, whole, known).then(judge)
+        : (this.#ofHarms(sql, whole, known) ?? this.#ofWords(sql, whole));
+    return listing instanceof Promise ? listing.then(judge) : judge(listing);
+  }
+
+  async #withoutList(sql: Buffer, whole: boolean, why: string): Promise<readonly Harm[]> {
+    const first = wordsOf(sql, this.#usual).next().value?.key ?? '';
+    if (whole && namesNoCode(sql, first)) {
+      if (first === 'BEGIN' || first === 'START') await this.#unchecked.count();
+      return [];
+    }
+    // With autocommit off, the port's question begins the reader's transaction.
+    if (this.#placed.role === 'master as a reader') await this.#keepReadOnly();
+    return this.#unchecked.harms(why);
   }
 
   #ofHarms(sql: Buffer, whole: boolean, harms: readonly Harm[]): Verdict | null {

@@ -47,10 +47,20 @@ export class Procedures {
     return null;
   }
 
-  /** Judges a stored function and the procedures that it calls, but not other functions. Rejects as `refusalOf` does. */
-  async refusalOfFunction(server: Backend, version: number, schema: string, name: string): Promise<string | null> {
+  /**
+   * Judges a stored function and the procedures that it calls, but not other functions. Returns null if the function
+   * cannot be read, and rejects as `refusalOf` does.
+   */
+  async judgeFunction(
+    server: Backend,
+    version: number,
+    schema: string,
+    name: string,
+  ): Promise<Pick<ProcedureFindings, 'refusal'> | null> {
     const findings = await this.#read(server, version, 'FUNCTION', schema, name);
-    return findings && (findings.refusal ?? this.refusalOf(server, version, callsIn(findings, schema)));
+    return (
+      findings && { refusal: findings.refusal ?? (await this.refusalOf(server, version, callsIn(findings, schema))) }
+    );
   }
 
   /** information_schema drops the escapes in a definition's strings, so only SHOW CREATE gives a text that can be read. */

@@ -49,7 +49,7 @@ export class ReaderPort implements ReaderHost, DrainablePort {
     const settings = { ...own.settings, requireTls: false, access: [], rates: [] };
     this.shared = new SplitPort({ ...options, limits: own.limits, settings });
     this.procedures = new Procedures(this.shared.accounts);
-    this.functions = new HarmfulFunctions(this.shared.accounts, this.procedures, this.shared.clock);
+    this.functions = new HarmfulFunctions(this.shared, this.procedures);
     const readers = { masterStandsIn: own.masterStandsIn, passThroughFrom: new Networks(own.passThroughFrom) };
     this.#relay = new ProxyPort({
       ...options,

@@ -6,7 +6,8 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { promisify } from 'node:util';
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { tasksOf } from '../../../base/background.ts';
 import type { MonoMs } from '../../../base/brands.ts';
 import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
 import { switchOff } from '../../../base/rules.ts';
@@ -252,6 +253,104 @@ describe('the read-only port on a replica', () => {
       await eventually('the name is free again', async () => !(await refuses('SELECT 1 AS commits')));
     },
   );
+
+  describe('while it cannot list the harmful functions', () => {
+    const ADD_HARM = `CREATE FUNCTION g.commits() RETURNS INT BEGIN XA COMMIT 'prepared'; RETURN 1; END;
+      CREATE VIEW g.hides AS SELECT g.commits() AS n`;
+    const failures = (): number => tasksOf(systemClock).totals.get('function_list')?.failures ?? 0;
+    const refusalOf = (connection: Connection, sql: string): Promise<string> =>
+      connection.query(sql).then(
+        () => '',
+        ({ message }: Error) => message,
+      );
+
+    /** Makes the obstacle, and ends the connections that the port has for itself. */
+    async function cutOff(obstacle: string): Promise<void> {
+      await servers.both(obstacle);
+      const own = "SELECT ID AS id FROM performance_schema.processlist WHERE USER = 'phxsql_proxy'";
+      for (const server of [servers.master, servers.replica])
+        for (const { id } of await server.query<{ id: number }>(own)) await errnoOf(server.query(`KILL ${id}`));
+    }
+
+    beforeEach(async () => {
+      await servers.both('CREATE DATABASE g; CREATE VIEW g.harmless AS SELECT * FROM d.who');
+      const [{ max }] = (await servers.replica.query('SELECT @@max_connections AS max')) as [{ max: number }];
+      // This runs after the readers have gone, whose locks would keep it waiting.
+      onTestFinished(() =>
+        servers.both(`SET GLOBAL max_connections = ${max}; ALTER USER phxsql_proxy ACCOUNT UNLOCK; DROP DATABASE g`),
+      );
+    });
+
+    it('keeps its list at max_connections until that may be outdated, and then serves only tables', async () => {
+      const proxy = await onReplica();
+      const [connection, older] = [await dial(proxy), await dial(proxy)];
+      await older.query('BEGIN');
+      await who(older);
+      const [before, failed] = [await replicaState(), failures()];
+      await cutOff('SET GLOBAL max_connections = 1');
+      await eventually('the list is overdue', async () => {
+        expect(await who(connection, 'SELECT name FROM g.harmless')).toBe('slave');
+        return failures() >= failed + 4;
+      });
+      await servers.both(ADD_HARM);
+      await eventually('the change is seen', async () => (await refusalOf(connection, 'TABLE g.harmless')) !== '');
+      for (const sql of ['SELECT g.commits()', 'SELECT 1 UNION TABLE g.hides', "PREPARE s FROM 'TABLE g.hides'"]) {
+        expect(await refusalOf(connection, sql), sql).toMatch(
+          /names a view or routine.* node 2 .*Too many connections/,
+        );
+      }
+      expect(await who(connection, 'SELECT name, VERSION(), @@SESSION.sql_mode FROM who')).toBe('slave');
+      await eventually('the snapshot is outdated', async () => (await refusalOf(older, 'TABLE who')) !== '');
+      expect(await refusalOf(older, 'TABLE g.hides')).toContain('in a transaction that may be older');
+      await older.query('ROLLBACK');
+      await older.query('BEGIN');
+      expect(await who(older)).toBe('slave');
+      expect(await replicaState()).toEqual(before);
+      await servers.both('SET GLOBAL max_connections = 100');
+      await eventually('the list is back', async () => (await refusalOf(connection, 'TABLE g.harmless')) === '');
+      expect(await refusalOf(connection, 'TABLE g.hides')).toContain('can reach the function commits');
+    });
+
+    it.each(['replica', 'master'] as const)('serves only tables on the %s if it has never had one', async (role) => {
+      await servers.both(`${ADD_HARM}; CREATE FUNCTION g.direct() RETURNS INT RETURN g.commits();
+        CREATE FUNCTION e.of_schema() RETURNS INT RETURN g.commits(); CREATE VIEW e.view_of_schema AS TABLE g.hides;
+        CREATE USER reader IDENTIFIED BY 'r'; CREATE ROLE outer_role, inner_role;
+        GRANT SELECT ON d.who TO reader; GRANT EXECUTE ON FUNCTION g.direct TO reader;
+        GRANT SELECT (n) ON g.hides TO inner_role; GRANT EXECUTE ON FUNCTION g.commits TO inner_role;
+        GRANT SELECT, EXECUTE ON e.* TO inner_role; GRANT inner_role TO outer_role; GRANT outer_role TO reader`);
+      onTestFinished(() =>
+        servers.both('DROP USER reader, outer_role, inner_role; DROP FUNCTION e.of_schema; DROP VIEW e.view_of_schema'),
+      );
+      await cutOff('ALTER USER phxsql_proxy ACCOUNT LOCK');
+      const proxy = role === 'replica' ? await onReplica() : await start();
+      const connection = await dial(proxy, { user: 'reader', password: 'r' });
+      await connection.query('SET autocommit = 0, transaction_read_only = 0');
+      await connection.query('SELECT SQL_CALC_FOUND_ROWS 1 / 0 FROM who, (SELECT 1 UNION SELECT 2) AS two LIMIT 1');
+      expect(await who(connection, 'SELECT FOUND_ROWS() AS name')).toBe('2');
+      await connection.query('SELECT 1 / 0 FROM who');
+      expect((await connection.query('SHOW WARNINGS'))[0]).toMatchObject([{ Code: 1365 }]);
+      await connection.query('SET ROLE ALL');
+      for (const sql of [
+        'SELECT n FROM g.hides',
+        'SET @a = g.commits()',
+        'DO g.direct()',
+        'DO e.of_schema()',
+        'TABLE e.view_of_schema',
+      ]) {
+        expect(await refusalOf(connection, sql), sql).toMatch(/names a view or routine.*of phxsql_proxy/);
+      }
+      await connection.query('ROLLBACK');
+      expect(await servers[role].query('XA RECOVER')).toHaveLength(1);
+    });
+
+    it('does not rely on a list that lacks the callers of a function', async () => {
+      await servers.both(`${ADD_HARM}; DROP FUNCTION mysql.phxsql_callers`);
+      onTestFinished(() => servers.both(callersFunctionStatements('').join(';')));
+      const connection = await dial(await onReplica());
+      expect(await refusalOf(connection, 'TABLE g.hides')).toContain('names a view or routine');
+      expect(await who(connection)).toBe('slave');
+    });
+  });
 
   it('judges a prepared CALL again when its procedure has been replaced', async () => {
     await servers.both('CREATE PROCEDURE d.changes() DO 1');
