@@ -565,7 +565,7 @@ function decideMaster(o: Observation): Action {
 }
 
 /** The master of a standby cluster always has read_only. */
-function decideRefusal(o: Observation, { probe, standby }: Running, { fullDisks = [] }: View): Action | null {
+function decideRefusal(o: Observation, { probe, standby }: Running, { fullDisks }: View): Action | null {
   if (probe === null || standby) return null;
   if (fullDisks.length === 0 || o.writesWhenFull) return o.refusesWrites ? { do: 'acceptWrites' } : null;
   return probe.readOnly ? null : { do: 'refuseWrites', fullNodes: fullDisks };

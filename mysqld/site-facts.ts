@@ -104,7 +104,7 @@ export function siteFactsOf(view: View, { history, ...log }: LogFacts): SiteFact
   };
 }
 
-function masterFactsOf({ agent, agentAlive, leaseRemainingMs, fullDisks = [] }: View): SiteFacts['master'] {
+function masterFactsOf({ agent, agentAlive, leaseRemainingMs, fullDisks }: View): SiteFacts['master'] {
   if (!agent?.following || !agentAlive || leaseRemainingMs <= 0) return null;
   const { sourceId = '', state, error, lagMs, behindMs = 0 } = agent.following;
   const ofDisks = fullDisks.length > 0 ? 'its disks are nearly full, so it would refuse writes' : '';

@@ -90,7 +90,7 @@ export function pastOf(source: Source): SourcePast {
 }
 
 /** Returns null if the cluster is not a standby. */
-export function sourceIn({ source = '' }: Pick<View, 'source'>): Source | null {
+export function sourceIn({ source = '' }: Partial<Pick<View, 'source'>>): Source | null {
   return source === '' ? null : SourceJson.parse(JSON.parse(source));
 }
 

@@ -212,16 +212,7 @@ export type SetAsideRequest = Message<Wire.SetAsideRequest>;
 
 export type View = Message<
   Omit<Wire.View, 'progress'>,
-  | 'configVersion'
-  | 'purged'
-  | 'disabledEvents'
-  | 'skipped'
-  | 'logVersion'
-  | 'source'
-  | 'allProxiesDrain'
-  | 'spreadMark'
-  | 'fullDisks'
-  | 'replaceDamaged',
+  never,
   {
     membership?: MembershipView | null;
     trust?: Trust | null;

@@ -98,7 +98,7 @@ async function alterSome(
   start.requireMaster();
   const rows = (await schedules(start)).filter((row) => !done.has(nameOf(row)));
   // The log has applied whatever MySQL shows, so a view that is taken afterwards is not behind it.
-  const steps = stepsOf(rows, (await views.refresh()).disabledEvents ?? [], runAfter, madeUp);
+  const steps = stepsOf(rows, (await views.refresh()).disabledEvents, runAfter, madeUp);
   const end = clock.now() + ROUND_MS;
   const late: Row[] = [];
   try {

@@ -481,7 +481,7 @@ export class Recloner {
     const view = await views.refresh().catch((error: unknown) => {
       throw new RetryLaterError(`waiting for binlogsvr to stop purging the log: ${reasonOf(error)}`);
     });
-    if (!GtidSet.parse(view.purged ?? '').isSubsetOf(GtidSet.parse(donor.gtidExecuted))) {
+    if (!GtidSet.parse(view.purged).isSubsetOf(GtidSet.parse(donor.gtidExecuted))) {
       throw new RetryLaterError(`node ${donor.node} lacks transactions that the log has purged meanwhile`);
     }
     await this.#eraseOwnCopy(context);
@@ -557,7 +557,7 @@ export class Recloner {
     return chooseDonor({
       polled,
       mysqlVersion: this.#host.mysqlVersion,
-      purged: view.purged ?? '',
+      purged: view.purged,
       holdsData,
       terms,
       trust: view.trust,

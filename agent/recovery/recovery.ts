@@ -315,7 +315,7 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
   const closed = relation === 'behind' && (await closePrefixHoles(context, probe));
   watch.holesJudged(probe.gtidExecuted);
   if (closed) await watch.probeNow();
-  await followSkips(context, view.skipped ?? '');
+  await followSkips(context, view.skipped);
   await resumeSyncing(context);
   await attach(context);
   context.become('replica', "replicating from this node's log");

@@ -165,7 +165,7 @@ async function openForWrites(context: AgentContext, epoch: number, signal: Abort
     throw new GivenUp('its term as master ended before mysqld was opened');
   }
   watch.opened(epoch);
-  watch.setStandby((view.source ?? '') !== '');
+  watch.setStandby(view.source !== '');
   context.say('making mysqld writable');
   try {
     // Creating accounts waits for acks, which never come once the epoch is over.

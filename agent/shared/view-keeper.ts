@@ -185,7 +185,7 @@ export class ViewKeeper {
 
   #withFullDisks(view: View): View {
     const fullDisks = this.#fullDisks;
-    return fullDisks === null || fullDisks.join() === (view.fullDisks ?? []).join() ? view : { ...view, fullDisks };
+    return fullDisks === null || fullDisks.join() === view.fullDisks.join() ? view : { ...view, fullDisks };
   }
 
   #notify(): void {
@@ -212,7 +212,7 @@ export class ViewKeeper {
       const askedAt = clock.now();
       this.#delivered = null;
       const answer = await client.report(draft, REPORT_MS_MAX);
-      this.#fullDisks = answer.fullDisks ?? [];
+      this.#fullDisks = answer.fullDisks;
       if (this.#view !== null) this.#view = this.#withFullDisks(this.#view); // The rest of the answer may be outdated.
       this.accept(answer, askedAt);
       this.#delivered = draft;

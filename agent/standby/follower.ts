@@ -104,7 +104,7 @@ export class SourceFollower {
   get isDue(): boolean {
     const { clock, views, watch } = this.#context;
     const { view } = views;
-    return watch.standby && view !== null && (clock.now() >= this.#pollDue || (view.source ?? '') !== this.#seen);
+    return watch.standby && view !== null && (clock.now() >= this.#pollDue || view.source !== this.#seen);
   }
 
   get #isOpen(): boolean {
@@ -143,7 +143,7 @@ export class SourceFollower {
     const { clock, log, views, watch } = this.#context;
     const { view } = views;
     if (view === null) return;
-    this.#seen = view.source ?? '';
+    this.#seen = view.source;
     const source = sourceIn(view);
     const fault = sourceHistoryIn(view)?.fault ?? '';
     try {

@@ -73,9 +73,9 @@ export async function archiveEvents(
   // This node is behind the archive, so what it knows of the members is out of date too.
   if (!archived.isSubsetOf(logged)) return result;
 
-  const start = archived.union(GtidSet.parse(view.purged ?? ''));
+  const start = archived.union(GtidSet.parse(view.purged));
   const lost = archived.isEmpty ? GtidSet.EMPTY : start.subtract(archived);
-  const skipped = GtidSet.parse(found.skipped).union(GtidSet.parse(view.skipped ?? ''));
+  const skipped = GtidSet.parse(found.skipped).union(GtidSet.parse(view.skipped));
   const ofNode = changesSchema.parse(JSON.parse(view.agent?.settings?.unloggedChanges || '[]'));
   const settings = withChanges(found.settings ?? [], ofNode);
   const faults = newFaults(found.faults, view);

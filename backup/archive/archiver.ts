@@ -246,6 +246,6 @@ export class Archiver {
 /** The head must follow the members, the skipped transactions and the faults even while nothing is written. */
 function isOutdated(head: Head, view: View): boolean {
   if (newFaults(head.faults, view) !== undefined) return true;
-  const knowsSkips = GtidSet.parse(view.skipped ?? '').isSubsetOf(GtidSet.parse(head.skipped));
+  const knowsSkips = GtidSet.parse(view.skipped).isSubsetOf(GtidSet.parse(head.skipped));
   return view.quorum && !(knowsSkips && isDeepStrictEqual(head.stores, storesOf(view)));
 }

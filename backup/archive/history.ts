@@ -117,10 +117,10 @@ export function anotherHistory(url: string, evidence: string): PhxError {
 /** Returns null if the log does not have the transaction, or has purged it. */
 async function commitInLog({ view, eventsAfter }: Log, gtid: Gtid): Promise<number | null> {
   const logged = GtidSet.parse(view.gtidSet);
-  if (!logged.contains(gtid) || GtidSet.parse(view.purged ?? '').contains(gtid)) return null;
+  if (!logged.contains(gtid) || GtidSet.parse(view.purged).contains(gtid)) return null;
   const sid = sidOf(gtid);
   const fromThere = GtidSet.EMPTY.addRange(sid, gtid.gno, logged.intervalsOf(sid).at(-1) ?? gtid.gno);
-  for await (const events of eventsAfter(logged.subtract(fromThere).union(GtidSet.parse(view.purged ?? '')))) {
+  for await (const events of eventsAfter(logged.subtract(fromThere).union(GtidSet.parse(view.purged)))) {
     for (const event of events) {
       const found = isGtidEvent(typeOfEvent(event) ?? 0) ? parseGtidEvent(event) : null;
       if (found?.gtid != null && formatGtid(found.gtid) === formatGtid(gtid)) return found.immediateCommitUs;

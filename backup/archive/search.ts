@@ -64,7 +64,7 @@ export async function* searchArchive(archive: Archive, criteria: Criteria): Asyn
 }
 
 export async function* searchLog(node: LogOfNode, criteria: Criteria): AsyncGenerator<Found> {
-  const purged = GtidSet.parse(node.view.purged ?? '');
+  const purged = GtidSet.parse(node.view.purged);
   const grouper = new TransactionGrouper(purged.count());
   const search = new Search(criteria);
   for await (const events of dumpEvents(node, purged, new AbortController().signal)) {

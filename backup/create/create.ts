@@ -81,7 +81,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
     if (donor.isUnproved)
       say?.(`warning: node ${donor.node} has not been compared since the last DDL, and no node serves that has.`);
     const { settings, needsKeyring, systemZone, ...replaySettings } = await cloneData({ ...options, datadir });
-    const { disabledEvents = [], gtidSet: disabledEventsAt } = await readView();
+    const { disabledEvents, gtidSet: disabledEventsAt } = await readView();
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
       { install, datadir, settings, ...replaySettings },
@@ -108,7 +108,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       startedAt: new Date(startedMs).toISOString(),
       gtidSet: held.toString(),
       history: { version: 1 as const, commits: await lastCommits(logOf({ ...dumpPort, view }, signal), held) },
-      skipped: before.skipped ?? '',
+      skipped: before.skipped,
       faults: faultRecordOf(view),
       disabledEvents,
       disabledEventsAt,

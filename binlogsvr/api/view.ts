@@ -131,7 +131,7 @@ export function differsUrgently(a: View, b: View): boolean {
     differ(a.staleness ?? null, b.staleness ?? null, 'ms') ||
     a.needsClone !== b.needsClone ||
     a.trust?.suspects.length !== b.trust?.suspects.length ||
-    a.fullDisks?.length !== b.fullDisks?.length ||
+    a.fullDisks.length !== b.fullDisks.length ||
     a.history?.trouble !== b.history?.trouble ||
     a.history?.givesUp !== b.history?.givesUp ||
     a.history?.note !== b.history?.note ||

@@ -35,7 +35,7 @@ const USE_NAMES: Readonly<Record<DiskUse, string>> = {
 export function spaceStatusOf(replies: ReadonlyMap<NodeId, Reply>, master: number | null): SpaceStatus {
   const all = [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : []));
   const ofMaster = all.find(({ view }) => view.node === master);
-  const nodes = ofMaster?.view.agent?.refusesWrites ? (ofMaster.view.fullDisks ?? []) : [];
+  const nodes = ofMaster?.view.agent?.refusesWrites ? ofMaster.view.fullDisks : [];
   const isShort = nodes.length > 0 || all.some(({ space }) => space?.disks.some(isLow));
   const largestTables = [ofMaster, ...all].map((each) => each?.space?.largestTables).find((list) => list?.length);
   return {

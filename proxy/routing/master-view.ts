@@ -133,7 +133,7 @@ function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
 }
 
 /** The log's members replace the configured nodes, and a newer member list an older one. This node always stays. */
-function learnMembers(known: ClusterKnown, { members, configVersion = 0 }: View): ClusterKnown {
+function learnMembers(known: ClusterKnown, { members, configVersion }: View): ClusterKnown {
   if (members === undefined || members.length === 0 || configVersion <= known.configVersion) return known;
   const self = known.nodes.find(({ address }) => address.id === known.self);
   // A node that is not where the log says may be a copy, and the log's addresses would then be those of its original.

@@ -297,7 +297,7 @@ export class TestCluster implements AsyncDisposable {
 
   /** Returns the GTIDs that the node with this RPC port has purged from its log. */
   async purgedAt(rpc: HostPort): Promise<string> {
-    return (await this.viewAt(rpc)).purged ?? '';
+    return (await this.viewAt(rpc)).purged;
   }
 
   /** Returns the last agent report of the node with this RPC port. */

@@ -90,7 +90,7 @@ export class EventKeeper {
     const rows = await this.#query(EVENTS_SQL);
     if (rows.length === 0) return [];
     // The log has applied whatever MySQL shows, so a view that is taken afterwards is not behind it.
-    const { disabledEvents = [] } = await this.#context.views.refresh();
+    const { disabledEvents } = await this.#context.views.refresh();
     // In a full list, each correction would push another event out.
     return isFull(disabledEvents) ? [] : statesToLog(rows, disabledEvents);
   }

@@ -22,7 +22,7 @@ export async function nodeWithTheLog(where: Where): Promise<LogOfNode & Readonly
     const { view } = await client.status(clients.timeoutMs);
     return { host, port: dump, security: cluster.source.security, view, isCurrent };
   });
-  const size = (gtids = ''): number => GtidSet.parse(gtids).count();
+  const size = (gtids: string): number => GtidSet.parse(gtids).count();
   const [best] = answers
     .flatMap((answer) => ('value' in answer && answer.value.view.membership?.kind !== 'witness' ? [answer.value] : []))
     .toSorted(

@@ -79,7 +79,7 @@ export function blockerIn(gtids: GtidSet, views: readonly View[]): StoppedApplie
   const blocker = blockers.find(({ error }) => gtids.contains(error.gtid));
   if (blocker !== undefined) {
     // A node that has executed a skipped transaction must be re-cloned, and then no node might be left as a donor.
-    for (const { node, agent, skipped = '' } of views) {
+    for (const { node, agent, skipped } of views) {
       const applied = GtidSet.parse(agent?.gtidExecuted ?? '').subtract(GtidSet.parse(skipped));
       const executed = gtids.subtract(gtids.subtract(applied));
       if (executed.isEmpty) continue;

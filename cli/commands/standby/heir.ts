@@ -95,7 +95,7 @@ export class Heir implements Disposable {
     await this.#cluster.confirmTurn();
     // A forced promotion may have come between.
     if ((await standby.poll()).source?.promoting !== false) return;
-    for (const warning of await server.takeWrites(state.view.disabledEvents ?? [])) say(`warning: ${warning}`);
+    for (const warning of await server.takeWrites(state.view.disabledEvents)) say(`warning: ${warning}`);
   }
 
   async #untilComplete(state: StandbyState, timeoutMs: number): Promise<void> {

@@ -88,7 +88,7 @@ export class StandbyClient implements AsyncDisposable {
   /** Returns false if the change was refused or its outcome is unknown. The next look shows what the log holds. */
   async change({ view }: StandbyState, to: string): Promise<boolean> {
     try {
-      const change = { from: view.source ?? '', to, epoch: view.epoch };
+      const change = { from: view.source, to, epoch: view.epoch };
       const outcome = await this.#clients.get(view.node)?.changeSource(change, CHANGE_MS);
       if (outcome?.accepted === true) return true;
     } catch (error) {

@@ -91,7 +91,7 @@ export function checkStatusOf(reply: NodeStatus | undefined, all: readonly NodeS
   const state = checkStateOf(reply.check.json);
   const { off, stalled, pass, last, findings, masters, proof } = state;
   const unproved = reply.view.trust?.unproved ?? [];
-  const { master, logVersion = 0 } = reply.view;
+  const { master, logVersion } = reply.view;
   const rowsInTable = pass?.position ? (pass.rowsInTable ?? 0) : 0;
   return {
     off: off || null,

@@ -22,6 +22,7 @@ import type {
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { MemoryLog } from '../../support/fakes/memory-log.ts';
+import { EMPTY_VIEW_FIELDS } from '../../support/fakes/view-defaults.ts';
 
 /**
  * A binlogsvr without peers around the agent under test: the production state machine and sync, an in-memory log, and
@@ -103,6 +104,7 @@ export class FakeBinlogsvr
   view(): View {
     const { state } = this.log;
     return {
+      ...EMPTY_VIEW_FIELDS,
       node: this.#node,
       epoch: state.epoch,
       master: state.master,

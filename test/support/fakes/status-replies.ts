@@ -7,6 +7,7 @@ import { mergeStatus } from '../../../observe/status/status.ts';
 import type { AgentReport, NodeStatus, PurgeStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { fromServiceError } from '../../../proto/rpc-errors.ts';
 import { replicaReport } from './agent-report.ts';
+import { EMPTY_VIEW_FIELDS } from './view-defaults.ts';
 
 /** Builds the replies of a three-node cluster whose master is node 1. */
 
@@ -32,6 +33,7 @@ export function up(
   more: Partial<NodeStatus> = {},
 ): Reply {
   const full = {
+    ...EMPTY_VIEW_FIELDS,
     node,
     epoch: 4,
     master: 1,

@@ -6,6 +6,7 @@ import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { Channel, Probe } from '../../../mysqld/mysqld-admin.ts';
 import type { MembershipView, SyncStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { NOTHING_UNUSUAL } from '../../support/fakes/agent-defaults.ts';
+import { EMPTY_VIEW_FIELDS } from '../../support/fakes/view-defaults.ts';
 
 /** A healthy node of a healthy cluster, seen in parts; cases change what they are about. */
 export const SET = '11111111-1111-1111-1111-111111111111:1-9';
@@ -23,6 +24,7 @@ export const attached: SyncStatus = {
 };
 
 export const view = (change: Partial<View> = {}): View => ({
+  ...EMPTY_VIEW_FIELDS,
   node: ME,
   epoch: 5,
   master: 2,

@@ -23,6 +23,7 @@ import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';
 import type { AgentReport, Outcome, View } from '../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
+import { EMPTY_VIEW_FIELDS } from '../../support/fakes/view-defaults.ts';
 
 const well: Health = {
   silentMs: 10,
@@ -185,6 +186,7 @@ describe('suspend', () => {
 describe('views', () => {
   const view = (appliedIndex: number, change: Partial<View> = {}): View =>
     ({
+      ...EMPTY_VIEW_FIELDS,
       appliedIndex,
       epoch: 1,
       master: 1,

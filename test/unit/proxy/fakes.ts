@@ -15,6 +15,7 @@ import { NO_VIEW, type ProxyView } from '../../../proxy/routing/view.ts';
 import { type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../../proxy/worker.ts';
 import { replicaReport } from '../../support/fakes/agent-report.ts';
 import { DEFAULT_READER_SETTINGS, PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
+import { EMPTY_VIEW_FIELDS } from '../../support/fakes/view-defaults.ts';
 
 export function nodes(count: number): readonly NodeAddress[] {
   return Array.from({ length: count }, (_, i) => ({
@@ -36,6 +37,7 @@ type ViewFacts = Partial<Omit<View, 'agent'>> & { node: number; agent?: Partial<
 /** A report with everything not said filled in: open, founded, with a quorum, no agent. */
 export function view(facts: ViewFacts): View {
   return {
+    ...EMPTY_VIEW_FIELDS,
     epoch: 0,
     master: 0,
     open: true,

@@ -18,6 +18,7 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
+import { EMPTY_VIEW_FIELDS } from '../../../support/fakes/view-defaults.ts';
 
 const NODES = [1, 2, 3];
 const upTo = (last: number): string => (last === 0 ? '' : `11e79a41-e5a4-11f1-b90f-02fc00000001:1-${last}`);
@@ -28,7 +29,14 @@ const FAULT: Fault = { tables: ['s.t'], after: 1, upTo: 5, wrong: [], isActive: 
 /** Node 1 is the master. */
 function viewOf(node: number, position: number, list: readonly Fault[] = []): View {
   const members = NODES.map((id) => ({ node: id, kind: 'voter', storeId: String(id) }));
-  const facts = { master: 1, open: true, quorum: true, baseline: true, agent: { servingReads: true } };
+  const facts = {
+    ...EMPTY_VIEW_FIELDS,
+    master: 1,
+    open: true,
+    quorum: true,
+    baseline: true,
+    agent: { servingReads: true },
+  };
   const faults = { list, cloneId: 0 };
   return { ...facts, node, members, gtidSet: upTo(position), appliedIndex: position, faults } as unknown as View;
 }
