@@ -25,3 +25,11 @@ export const clientText = ({ address, port }: Readonly<{ address: string; port: 
 export const SESSION_ATTRIBUTE = 'phxsql_session';
 /** A session of the read-only port has this one instead, so that no promotion spares it. */
 export const READER_ATTRIBUTE = 'phxsql_reader';
+
+/** The ports give their clients connection ids from here on, which no mysqld has. */
+const OWN_IDS_FROM = 0x8000_0000;
+
+export const newSessionId = (random: (bytes: number) => Buffer): number =>
+  (random(4).readUInt32LE() | OWN_IDS_FROM) >>> 0;
+
+export const isSessionId = (id: number): boolean => id >= OWN_IDS_FROM;

@@ -26,7 +26,7 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { ToProxy } from '../../proxy/routing/view.ts';
 import { SourceRelay } from '../../proxy/source/source-relay.ts';
-import { splitOptions } from './proxy.ts';
+import { splitOptions } from './split-options.ts';
 
 const HOLD_CALL_MS = CATCH_UP_MS + 1000;
 

@@ -1,21 +1,19 @@
-import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import type { NodeConfig } from '../../config/config.ts';
 import { givenConfig, LiveConfig } from '../../config/live-config.ts';
 import { proxySamples } from '../../observe/metrics/of-proxy.ts';
-import { certificateFiles, mysqlCertificateFiles, namesCount } from '../../proto/tls-files.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { FromProxy, ProxyView, ToProxy } from '../../proxy/routing/view.ts';
 import { LogPosition } from '../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
-import { type ProxyStats, type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../proxy/worker.ts';
+import { type ProxyStats, type ProxyWorker, startProxyWorker } from '../../proxy/worker.ts';
 import { createLogger } from '../logger.ts';
 import { inheritedSlot } from '../process/proxy-workers.ts';
 import { othersServe, releaseClients } from '../process/release-clients.ts';
 import { CLIENTS_MS, STOP_MS } from '../process/stop-times.ts';
 import type { SessionsAnswer, SessionsQuestion } from '../process/worker-sessions.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
+import { splitOptions } from './split-options.ts';
 
 /** Runs one proxy worker. The supervisor tells it where the master and the replicas are. */
 export async function runProxy(): Promise<void> {
@@ -100,41 +98,4 @@ function untilAlone(view: ProxyView, self: number): Promise<void> {
 /** A send error needs no handling. If the supervisor is gone, the 'disconnect' event ends this process. */
 function request(message: FromProxy | SessionsAnswer): void {
   process.send?.(message, undefined, undefined, () => {});
-}
-
-/** Returns the options of the statement-aware port. Its certificates are reloaded while it runs. */
-export function splitOptions(
-  { split, proxy, security }: NodeConfig,
-  live: LiveConfig,
-): NonNullable<ProxyWorkerOptions['split']> {
-  const { certificate, settings } = split;
-  const perWorker = (perS: number | null): number | null => (perS === null ? null : perS / proxy.workers);
-  const { tls } = security;
-  const shown = certificate === null ? null : certificateFiles({ ca: tls?.ca ?? certificate.cert, ...certificate });
-  // mysqld presents a certificate from the cluster's authority, or a self-signed one that cannot be verified.
-  const servers = tls === null ? null : mysqlCertificateFiles(tls);
-  return {
-    limits: live.part((now) => ({
-      ...DEFAULT_SPLIT_LIMITS,
-      ...now.split.limits,
-      writeWaitMs: now.proxy.limits.writeWaitMs,
-      addressConnectionsMax: now.proxy.limits.addressConnectionsMax,
-      handshakeMs: now.proxy.limits.handshakeMs,
-      allowFrom: now.proxy.limits.allowFrom,
-    })),
-    settings: {
-      ...settings,
-      reads: () => live.now.split.settings.reads,
-      certificate: shown === null ? null : () => shown.context,
-      serverCa: servers === null ? null : () => servers.ca,
-      serverNames: tls !== null && namesCount(tls),
-      ownPasswords: () => [internalPassword(security.clusterSecret, 'proxy'), ...otherPasswords(security, 'proxy')],
-      functions: new Set(settings.functions),
-      rates: settings.rates.map(({ database, readsPerS, writesPerS }) => ({
-        database,
-        readsPerS: perWorker(readsPerS),
-        writesPerS: perWorker(writesPerS),
-      })),
-    },
-  };
 }

@@ -4,7 +4,7 @@
  * it only if it can tell that the id comes from the killer's server.
  */
 
-import { READER_ATTRIBUTE } from '../../base/messages/proxy-session.ts';
+import { isSessionId, READER_ATTRIBUTE } from '../../base/messages/proxy-session.ts';
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import type { Backend } from '../routing/view.ts';
 import { portError } from '../split/accounts/login-errors.ts';
@@ -13,7 +13,7 @@ import { literal } from '../split/connections/own-sql.ts';
 import { ServerRefused } from '../split/connections/server-connection.ts';
 import type { SplitHost } from '../split/host.ts';
 import { unanswered } from '../split/process-list/activity.ts';
-import { INTERRUPTED, isSessionId, type Killer, killSession, NO_SUCH_THREAD, sendKill } from '../split/servers/kill.ts';
+import { INTERRUPTED, type Killer, killSession, NO_SUCH_THREAD, sendKill } from '../split/servers/kill.ts';
 import { type Identity, SessionOpener } from '../split/servers/session-opener.ts';
 import type { KillRequest } from '../split/sql/kill-statement.ts';
 import { SessionState } from '../split/state/session-state.ts';

@@ -2,14 +2,13 @@
 
 import type { SecureContext } from 'node:tls';
 import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
-import type { ProxySession } from '../../base/messages/proxy-session.ts';
+import { newSessionId, type ProxySession } from '../../base/messages/proxy-session.ts';
 import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { Logins } from '../net/logins.ts';
 import { Networks } from '../net/networks.ts';
 import { DrainReporter } from '../routing/drain-reporter.ts';
 import { SessionStates } from '../routing/session-states.ts';
 import type { FromProxy, ProxyView } from '../routing/view.ts';
-import { newSessionId } from '../split/servers/kill.ts';
 import { SplitPort, type SplitPortOptions } from '../split/split-port.ts';
 import { SnapshotGuard } from './session-host.ts';
 import { type Replicas, SnapshotLocks } from './snapshot-locks.ts';

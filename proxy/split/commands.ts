@@ -1,5 +1,6 @@
 // Turns each command of a logged-in client into a classified statement, and hands that to statement/runner.ts.
 
+import { isSessionId } from '../../base/messages/proxy-session.ts';
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodeErr } from '../../mysql/protocol/result.ts';
@@ -15,7 +16,7 @@ import { type CommandSession, PreparedCommands, type SessionParts } from './prep
 import { withEditedRows } from './process-list/edited-rows.ts';
 import { mergedText, withActivityVariable } from './process-list/merged-tables.ts';
 import { showOf } from './process-list/statements.ts';
-import { INTERRUPTED, isSessionId, killSession, sessionIdOf } from './servers/kill.ts';
+import { INTERRUPTED, killSession, sessionIdOf } from './servers/kill.ts';
 import { classify, classifyLong, type Statement, UNREAD_STATEMENT, WITHOUT_SQL } from './sql/classify.ts';
 import type { KillRequest } from './sql/kill-statement.ts';
 import { isShowWarnings, noWarnings, withSavedCount } from './state/last-results.ts';

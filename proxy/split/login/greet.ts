@@ -1,5 +1,6 @@
 /** Greets a client in a server's name, and learns who the client is. session-login.ts goes on from there. */
 
+import { newSessionId } from '../../../base/messages/proxy-session.ts';
 import { AUTH_PLUGIN } from '../../../mysql/protocol/auth.ts';
 import { CAPABILITY, CHARSET_UTF8MB4, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import type { ChangeUser } from '../../../mysql/protocol/change-user.ts';
@@ -15,7 +16,7 @@ import type { HeaderSource } from '../../net/proxy-header.ts';
 import { LOGIN_ERROR } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { ClientChannel } from '../connections/client-channel.ts';
-import { newSessionId, sessionAttribute } from '../servers/kill.ts';
+import { sessionAttribute } from '../servers/kill.ts';
 import type { Identity } from '../servers/session-opener.ts';
 import { authenticate, LoginExchange, type LoginHost } from './authenticate.ts';
 

@@ -8,7 +8,7 @@
  */
 
 import { PhxError } from '../../../base/errors.ts';
-import { READER_ATTRIBUTE, SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
+import { isSessionId, READER_ATTRIBUTE, SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
 import type { Backend } from '../../routing/view.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
@@ -16,13 +16,6 @@ import { literal, select } from '../connections/own-sql.ts';
 import { type OwnAnswer, QUERY_INTERRUPTED, ServerRefused } from '../connections/server-connection.ts';
 import { killCall } from '../equivalents/administration.ts';
 import { isRefusedByProcedure, NOT_OWNER } from '../equivalents/find.ts';
-
-const OWN_IDS_FROM = 0x8000_0000;
-
-export const newSessionId = (random: (bytes: number) => Buffer): number =>
-  (random(4).readUInt32LE() | OWN_IDS_FROM) >>> 0;
-
-export const isSessionId = (id: number): boolean => id >= OWN_IDS_FROM;
 
 export const sessionAttribute = (id: number): Readonly<Record<string, string>> => ({ [SESSION_ATTRIBUTE]: String(id) });
 
