@@ -12,6 +12,7 @@ type Load = () => Promise<unknown>;
  */
 const INTERNAL: Readonly<Record<string, Load>> = {
   binlogsvr: () => import('./processes/binlogsvr.ts'),
+  dumpsql: () => import('./processes/dumpsql.ts'), // binlogsvr runs this.
   agent: () => import('./processes/agent.ts'),
   monitor: () => import('./processes/monitor.ts'),
   archiver: () => import('./processes/archiver.ts'),

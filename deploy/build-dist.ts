@@ -18,7 +18,7 @@ const [, , folder = 'dist'] = process.argv;
 const out = join(root, folder, 'cli');
 
 /** The background processes that cli/main.ts loads. */
-const PROCESSES = ['supervisor', 'binlogsvr', 'agent', 'proxy', 'monitor', 'archiver', 'manager'];
+const PROCESSES = ['supervisor', 'binlogsvr', 'dumpsql', 'agent', 'proxy', 'monitor', 'archiver', 'manager'];
 
 /**
  * Each background process has a bundle of its own. If it shared its code with the commands, it would load that code in

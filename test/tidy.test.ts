@@ -144,6 +144,21 @@ type Graph = ReadonlyMap<string, readonly string[]>;
 const targetsOf = (file: Source): readonly string[] =>
   importsOf(file.text).flatMap(({ from }) => (isRelative(from) ? targetOf(file, from) : []));
 
+/** Type imports load nothing. */
+const loadedBy = (file: Source): readonly string[] =>
+  importsOf(file.text).flatMap(({ from, typeOnly }) => (isRelative(from) && !typeOnly ? targetOf(file, from) : []));
+
+/** These have settings, the view, the report of a drain and a certificate. The rest belongs in dumpsql. */
+const PROXY_FILES_IN_BINLOGSVR: readonly string[] = [
+  'proxy/net/limits.ts',
+  'proxy/net/networks.ts',
+  'proxy/routing/drain-reporter.ts',
+  'proxy/routing/idle-sweep.ts',
+  'proxy/routing/view.ts',
+  'proxy/split/host.ts',
+  'proxy/split/login/port-keys.ts',
+];
+
 /** Says which files each file imports. Type imports count. */
 const fileGraph = (files: readonly Source[]): Graph => new Map(files.map((file) => [file.path, targetsOf(file)]));
 
@@ -330,6 +345,13 @@ describe('every file', () => {
 
   it('is part of no import cycle', () => {
     expect(findCycle(fileGraph(files.filter(isTypeScript)))).toEqual([]);
+  });
+
+  it("that parses clients' SQL or serves their sessions stays out of the process that votes", () => {
+    const loads = new Map(files.filter(isTypeScript).map((file) => [file.path, loadedBy(file)]));
+    const loaded = new Set(['cli/processes/binlogsvr.ts']);
+    for (const path of loaded) for (const target of loads.get(path) ?? []) loaded.add(target);
+    expect([...loaded].filter((path) => folderOf(path) === 'proxy').sort()).toEqual(PROXY_FILES_IN_BINLOGSVR);
   });
 
   it.each(['agent', 'proxy'])('of %s/ is in a folder that is part of no import cycle', (component) => {

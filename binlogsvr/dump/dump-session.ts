@@ -298,10 +298,12 @@ export class DumpSession {
     let failure: Readonly<{ error: unknown }> | undefined;
     await relay.serve({
       ...greeted,
+      client: { address: this.address, port: this.#socket.remotePort ?? 0 },
+      secure: this.#socket instanceof TLSSocket,
       socket: this.#release(),
       sessionId: this.#id,
       takeTurn,
-      admit: () => this.#slots.relays(this),
+      admit: async () => this.#slots.relays(this),
       answers: {
         variables: () => log.variables(),
         reach: (gtidSet) => log.reach(gtidSet, signal),
@@ -313,7 +315,7 @@ export class DumpSession {
             failure = { error };
           });
         },
-        killDump: (id) => {
+        killDump: async (id) => {
           const dump = this.#slots.dumping.find((each) => each.#id === id && each.#user === this.#user);
           dump?.close();
           return dump !== undefined;

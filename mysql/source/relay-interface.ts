@@ -1,4 +1,5 @@
 // The interface between the two halves of the dump port: binlogsvr/dump/ serves the log, and proxy/source/ relays SQL.
+// They run in two processes, which node/dumpsql/ connects.
 
 import type { Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
@@ -19,6 +20,9 @@ export const DUMP_VARIABLES: readonly string[] = [
   'slave_uuid',
 ];
 
+/** A longer value of such a variable is cut. */
+export const DUMP_VARIABLE_CHARS_MAX = 256;
+
 /** What one client's relayed session gets from the log. */
 export interface LogAnswers {
   /** The system variables whose values on a mysqld would be wrong for the dump port, by their lower-case names. */
@@ -29,16 +33,17 @@ export interface LogAnswers {
   positionAt(instance: number): Promise<BinlogPosition>;
   /** Reading the rows may reject with a PhxError. */
   table(statement: BinlogStatement): Promise<Table>;
-  /** Serves a dump command on the client's socket, until the dump ends. */
+  /** Serves a dump command on the client's socket. The caller must not write to the client any more. */
   dump(command: Buffer, variables: ReadonlyMap<string, string>): Promise<void>;
   /** Ends the dump of the same account that has this connection id. Returns false if there is none. */
-  killDump(id: number): boolean;
+  killDump(id: number): Promise<boolean>;
 }
 
 /** A client that has answered the dump port's greeting with the name of a MySQL account. */
-export type Arrival = Readonly<{
-  /** The socket is paused, and has TLS if the client asked for it. */
-  socket: Socket;
+export type Introduction = Readonly<{
+  client: Readonly<{ address: string; port: number }>;
+  /** The client's connection has TLS. */
+  secure: boolean;
   /** The connection id, the nonce and the capabilities of the greeting. */
   sessionId: number;
   nonce: Buffer;
@@ -46,12 +51,24 @@ export type Arrival = Readonly<{
   response: HandshakeResponse;
   /** The sequence number of the next packet to the client. */
   sequence: number;
-  answers: LogAnswers;
-  /** Called when a server has accepted the login. Returns false if the port has no room for another session. */
-  admit: () => boolean;
-  /** Resolves in a later turn of the event loop. Only one caller goes on in each turn. */
-  takeTurn: () => Promise<void>;
 }>;
+
+/** That client as its session gets it, in the process dumpsql. */
+export type RelayedArrival = Introduction &
+  Readonly<{
+    /** It is paused, and gives the client's bytes in clear. */
+    socket: Socket;
+    answers: LogAnswers;
+    /** Called when a server has accepted the login. Returns false if the port has no room for another session. */
+    admit: () => Promise<boolean>;
+  }>;
+
+/** That client as the dump port hands it over, in binlogsvr. */
+export type Arrival = RelayedArrival &
+  Readonly<{
+    /** Resolves in a later turn of the event loop. Only one caller goes on in each turn. */
+    takeTurn: () => Promise<void>;
+  }>;
 
 export interface SqlRelay {
   /** A connection id for a greeting, which no mysqld uses. */

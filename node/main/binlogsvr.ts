@@ -122,6 +122,7 @@ export async function runBinlogsvr(): Promise<void> {
   onStop(STOP_MS.binlogsvr, log, async () => {
     await sync.close();
     await dump?.close();
+    await source.close();
     await binlogsvr.close();
   });
 }
@@ -203,14 +204,14 @@ function operatorTools({ config, log }: Process): Omit<NodeTools, 'hold' | 'endH
   };
 }
 
-/** Returns a function that lists the sessions of the proxy workers, and of the dump port in this process. */
+/** Returns a function that lists the sessions of the proxy workers, and of the dump port. */
 function sessionLister(workerCount: number, source: DumpSource): (timeoutMs: number) => Promise<ProxySessions> {
   const send = (question: object): unknown => process.send?.(question, undefined, undefined, () => {});
   const workers = new WorkerSessions(workerCount, send, clock);
   process.on('message', (message) => workers.receive(message));
   return async (timeoutMs) => {
-    const { sessions, silentWorkers } = await workers.list(timeoutMs);
-    return { sessions: [...sessions, ...source.listSessions()], silentWorkers };
+    const [proxy, dump] = await Promise.all([workers.list(timeoutMs), source.listSessions(timeoutMs)]);
+    return { sessions: [...proxy.sessions, ...dump.sessions], silentWorkers: proxy.silentWorkers + dump.silentWorkers };
   };
 }
 

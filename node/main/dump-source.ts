@@ -1,10 +1,11 @@
-// Connects the dump port to the proxy's relay, so that it serves SQL and snapshots to MySQL accounts.
+// Connects the dump port to dumpsql, so that it serves SQL and snapshots to MySQL accounts.
 
+import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { PhxError } from '../../base/errors.ts';
-import type { ProxySession } from '../../base/messages/proxy-session.ts';
+import { newSessionId, type ProxySessions } from '../../base/messages/proxy-session.ts';
 import { hasOtherCandidate } from '../../base/other-candidate.ts';
 import type { Logger } from '../../base/ports.ts';
 import { DUMP_SERVER_ID } from '../../base/server-ids.ts';
@@ -23,9 +24,10 @@ import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { siteFactsOf } from '../../mysqld/site-facts.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { ToProxy } from '../../proxy/routing/view.ts';
-import { SourceRelay } from '../../proxy/source/source-relay.ts';
+import { PortKeys } from '../../proxy/split/login/port-keys.ts';
+import { DumpsqlChild } from '../dumpsql/dumpsql-child.ts';
+import { componentOf, DUMPSQL_RUNTIME } from '../process/runtime.ts';
 import { splitOptions } from './split-options.ts';
 
 const HOLD_CALL_MS = CATCH_UP_MS + 1000;
@@ -38,36 +40,27 @@ type SourceOptions = Pick<
 /** Create it before the log opens, because the supervisor sends its first view at once. */
 export class DumpSource {
   readonly #live: LiveConfig;
-  readonly #relay: SourceRelay;
+  readonly #dumpsql: DumpsqlChild;
+  readonly #keys: PortKeys;
   /** The clients for other nodes, by address. They stay until the process ends. */
   readonly #clients = new Map<string, ReturnType<typeof createBinlogsvrClient>>();
   #hold: SnapshotHold | null = null;
 
   constructor(live: LiveConfig, log: Logger) {
     this.#live = live;
-    const { proxy, dataDir } = live.now;
-    const { limits, settings } = splitOptions(live.now, live);
-    this.#relay = new SourceRelay({
-      limits,
-      // allow_from and require_tls apply here too. Access rules and rate limits belong to the statement-aware port.
-      settings: {
-        ...settings,
-        certificate: settings.certificate ?? mysqldCertificate(dataDir),
-        access: [],
-        rates: [],
-      },
-      sendsHeader: proxy.sendsHeader,
-      leaseLostMs: DEFAULT_PROXY_LIMITS.leaseLostMs,
+    const { now } = live;
+    const certificate = splitOptions(now, live).settings.certificate ?? mysqldCertificate(now.dataDir);
+    this.#keys = new PortKeys(certificate, () => systemClock.wall());
+    this.#dumpsql = new DumpsqlChild({
+      command: componentOf('dumpsql', now, DUMPSQL_RUNTIME),
+      config: () => live.now,
       // If the supervisor is gone, this process ends anyway.
       send: (message) => process.send?.(message, undefined, undefined, () => {}),
-      replicas: { hold: (node, request) => this.#holdOn(node, request), preferred: () => this.#preferred() },
+      replicas: { hold: (node, request) => this.#holdOn(node, request), preferred: async () => this.#preferred() },
       clock: systemClock,
       log,
     });
-    process.on('message', (message: ToProxy) => {
-      if (message.kind === 'view') this.#relay.setView(message.view);
-      if (message.kind === 'sessionStates') this.#relay.sessionStates.answered(message.ticket, message.states);
-    });
+    process.on('message', (message: ToProxy) => this.#dumpsql.fromSupervisor(message));
   }
 
   dumpOptions(
@@ -81,7 +74,7 @@ export class DumpSource {
       self: node,
       source,
       cluster: () => {
-        const { master, replicas } = this.#relay.view;
+        const { master, replicas } = this.#dumpsql.view;
         const electable = this.#members.filter(isElectable).map((member) => member.node);
         const isNeeded = electable.includes(node) && !hasOtherCandidate(node, replicas, electable);
         return { hasMaster: master !== null, hasOtherCandidate: !isNeeded };
@@ -93,7 +86,11 @@ export class DumpSource {
       serverId: DUMP_SERVER_ID,
       hostname: cluster,
       retention: this.#live.part((now) => now.log),
-      relay: this.#relay,
+      relay: {
+        newSessionId: () => newSessionId(randomBytes),
+        secureContext: () => this.#keys.secureContext(),
+        serve: (arrival) => this.#dumpsql.serve(arrival),
+      },
       ownSource: this.#hold.source,
       barrier: (timeoutMs) => log.barrier(timeoutMs),
       isCurrent,
@@ -110,8 +107,12 @@ export class DumpSource {
     return this.#hold.request(request);
   }
 
-  listSessions(): ProxySession[] {
-    return this.#relay.listSessions();
+  listSessions(timeoutMs: number): Promise<ProxySessions> {
+    return this.#dumpsql.listSessions(timeoutMs);
+  }
+
+  close(): Promise<void> {
+    return this.#dumpsql.close();
   }
 
   get #members(): readonly Member[] {

@@ -11,7 +11,6 @@ import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { ClusterWatch, type ViewListener } from '../../proxy/routing/cluster-watch.ts';
 import { rememberedTarget } from '../../proxy/routing/remembered-target.ts';
 import type { FromProxy } from '../../proxy/routing/view.ts';
-import { programArgs } from '../entry.ts';
 import { APPLY_SIGNAL, type ApplyOutcome, takeRestartRequest, writeApplyState } from '../process/apply-request.ts';
 import { batchScheduling, INHERITED_SCHEDULING } from '../process/cpu/batch-scheduling.ts';
 import { Priorities } from '../process/cpu/cpu-priority.ts';
@@ -23,8 +22,8 @@ import {
   AGENT_RUNTIME,
   BACKGROUND_RUNTIME,
   BINLOGSVR_RUNTIME,
+  componentOf,
   PROXY_RUNTIME,
-  type Runtime,
 } from '../process/runtime.ts';
 import { type ProxyFeed, Supervisor } from '../process/supervisor.ts';
 import { checkSeries, checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
@@ -171,14 +170,6 @@ export class RunningNode {
       this.#log.warn('cannot write the file that `config apply` reads', { reason: reasonOf(error) });
     }
   }
-}
-
-function componentOf(name: string, config: NodeConfig, { flags, env }: Runtime): Command {
-  return {
-    file: process.execPath,
-    args: [...flags, ...programArgs('internal', name, '--config', config.file)],
-    env: { ...process.env, ...env },
-  };
 }
 
 function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): ProxyFeed {

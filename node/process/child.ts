@@ -35,7 +35,8 @@ export type ChildEvents = Readonly<{
 export type ChildOptions = Readonly<{
   name: string;
   command: Command;
-  logFile: string;
+  /** Null: it writes where this process does. */
+  logFile: string | null;
   launcher: Launcher;
   clock: Clock;
   log: Logger;
@@ -98,7 +99,7 @@ export class Child {
   start(): void {
     if (this.#state !== 'idle' && this.#state !== 'waiting') return;
     const { launcher, command, logFile, clock, log, events, name } = this.#options;
-    const output = outputTo(logFile, log);
+    const output = logFile === null ? 'inherit' : outputTo(logFile, log);
     const startedAt = clock.now();
     const env = {
       ...MEMORY,
@@ -112,7 +113,7 @@ export class Child {
       this.#ended(0, { error: reasonOf(error) }); // some reasons, such as no memory, are thrown and not emitted
       return;
     } finally {
-      closeOutput(output);
+      if (output !== 'inherit') closeOutput(output);
     }
     this.#state = 'running';
     this.#process = child;

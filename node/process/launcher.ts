@@ -1,4 +1,4 @@
-import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
+import { type ChildProcess, type SerializationType, type StdioOptions, spawn } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Logger } from '../../base/ports.ts';
@@ -20,6 +20,8 @@ export type Command = Readonly<{
    * user could neither see its open files and its environment, nor change its priority.
    */
   isUnprivileged?: boolean;
+  /** The format of its IPC messages. Default: JSON. */
+  serialization?: SerializationType;
 }>;
 
 /**
@@ -53,6 +55,7 @@ export class Launcher {
       stdio,
       env,
       detached: true,
+      serialization: command.serialization,
       ...(command.cwd === undefined ? {} : { cwd: command.cwd }),
     });
   }

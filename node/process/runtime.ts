@@ -1,3 +1,7 @@
+import type { NodeConfig } from '../../config/config.ts';
+import { programArgs } from '../entry.ts';
+import type { Command } from './launcher.ts';
+
 /** The flags of Node for a component, and the environment variables that it gets beside the inherited ones. */
 export type Runtime = Readonly<{ flags: readonly string[]; env: Readonly<Record<string, string>> }>;
 
@@ -10,6 +14,9 @@ const young = (mib: number): string => `--max-semi-space-size=${mib}`;
 export const AGENT_RUNTIME: Runtime = { flags: [young(4)], env: {} };
 
 export const PROXY_RUNTIME: Runtime = { flags: [young(4)], env: {} };
+
+/** Without a limit on its heap, a leak would take the memory of the node's other processes. */
+export const DUMPSQL_RUNTIME: Runtime = { flags: [young(4), '--max-old-space-size=512'], env: {} };
 
 /** For the monitor and the archiver, which no commit waits for. */
 export const BACKGROUND_RUNTIME: Runtime = { flags: [young(2)], env: {} };
@@ -28,3 +35,11 @@ export const BINLOGSVR_RUNTIME: Runtime = {
     UV_THREADPOOL_SIZE: '16',
   },
 };
+
+export function componentOf(name: string, config: NodeConfig, { flags, env }: Runtime): Command {
+  return {
+    file: process.execPath,
+    args: [...flags, ...programArgs('internal', name, '--config', config.file)],
+    env: { ...process.env, ...env },
+  };
+}

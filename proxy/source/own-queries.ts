@@ -7,7 +7,7 @@ import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { PacketReader } from '../../mysql/protocol/packet.ts';
 import { type QueryResult, ResultReader } from '../../mysql/protocol/result-reader.ts';
 import { encodeQueryFor } from '../../mysql/protocol/statement.ts';
-import { DUMP_VARIABLES } from '../../mysql/source/relay-interface.ts';
+import { DUMP_VARIABLE_CHARS_MAX, DUMP_VARIABLES } from '../../mysql/source/relay-interface.ts';
 import type { Table } from '../../mysql/source/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { BackendSession } from '../split/connections/backend-session.ts';
@@ -42,7 +42,11 @@ export async function untilExecuted(server: BackendSession, gtidSet: string, ms:
 export async function dumpVariablesOn(server: BackendSession): Promise<Map<string, string>> {
   const columns = DUMP_VARIABLES.map((name) => `CONVERT(@${name} USING utf8mb4)`);
   const [values = []] = (await server.query(select(columns))).rows;
-  return new Map(DUMP_VARIABLES.flatMap((name, i) => (values[i] == null ? [] : [[name, values[i]] as const])));
+  return new Map(
+    DUMP_VARIABLES.flatMap((name, i) =>
+      values[i] == null ? [] : [[name, values[i].slice(0, DUMP_VARIABLE_CHARS_MAX)] as const],
+    ),
+  );
 }
 
 /** Runs SHOW GRANTS and adds the replication privileges, because tools refuse to start without them. */

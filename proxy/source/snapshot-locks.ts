@@ -19,7 +19,7 @@ export interface Replicas {
   /** Takes, renews or ends a hold on a node, and returns the held instance. Rejects with BUSY, CANCELLED or others. */
   hold(node: number, request: SnapshotHoldRequest): Promise<number>;
   /** The nodes in the order in which they should serve a snapshot. Those least likely to be elected come first. */
-  preferred(): readonly number[];
+  preferred(): Promise<readonly number[]>;
 }
 
 export type SnapshotLocksPort = Readonly<{
@@ -106,7 +106,7 @@ export class SnapshotLocks {
     const began = clock.now();
     while (isWanted()) {
       let busy = false;
-      const nodes = replicas.preferred();
+      const nodes = await replicas.preferred();
       for (const node of nodes) {
         const replica = view().replicas.find((each) => each.node === node && each.lagMs <= LAG_MS_MAX);
         if (replica === undefined || node === view().elected) continue;

@@ -1,9 +1,8 @@
 // Relays the SQL of MySQL accounts on the dump port, with the login and the relay of the statement-aware port.
 
-import type { SecureContext } from 'node:tls';
 import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
-import { newSessionId, type ProxySession } from '../../base/messages/proxy-session.ts';
-import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
+import type { ProxySession } from '../../base/messages/proxy-session.ts';
+import type { RelayedArrival } from '../../mysql/source/relay-interface.ts';
 import { Logins } from '../net/logins.ts';
 import { Networks } from '../net/networks.ts';
 import { DrainReporter } from '../routing/drain-reporter.ts';
@@ -25,8 +24,8 @@ export type SourceRelayOptions = Pick<SplitPortOptions, 'limits' | 'settings' | 
     send?: (message: FromProxy) => void;
   }>;
 
-/** It runs in binlogsvr's process, which owns the dump port, and gets the same views as the proxy's workers. */
-export class SourceRelay implements SqlRelay {
+/** It runs in the process dumpsql, and gets the same views as the proxy's workers. */
+export class SourceRelay {
   readonly sessionStates: SessionStates;
   readonly #reporter: DrainReporter;
   readonly #guard: SnapshotGuard;
@@ -62,10 +61,6 @@ export class SourceRelay implements SqlRelay {
     });
   }
 
-  get view(): ProxyView {
-    return this.#port.view;
-  }
-
   setView(view: ProxyView): void {
     if (view.seq < this.#port.view.seq) return;
     this.#guard.setView(view);
@@ -82,15 +77,8 @@ export class SourceRelay implements SqlRelay {
     return [...this.#sessions].flatMap(({ relay }) => relay.listSessions('dump'));
   }
 
-  newSessionId(): number {
-    return newSessionId(this.#port.random);
-  }
-
-  secureContext(): Promise<SecureContext> {
-    return this.#port.keys.secureContext();
-  }
-
-  async serve(arrival: Arrival): Promise<void> {
+  /** Serves the client until its session ends. Never rejects. */
+  async serve(arrival: RelayedArrival): Promise<void> {
     const session = new SourceSession(arrival, this.#port, this.#locks);
     this.#sessions.add(session);
     if (!this.#watchesLease) this.#watchLease();

@@ -10,7 +10,7 @@ import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeErr, encodeOk, parseErr } from '../../mysql/protocol/result.ts';
 import { statementIdOf } from '../../mysql/protocol/statement.ts';
 import { COLUMNS_OF, statusTable } from '../../mysql/source/binlog-statements.ts';
-import type { Arrival } from '../../mysql/source/relay-interface.ts';
+import type { RelayedArrival } from '../../mysql/source/relay-interface.ts';
 import { sendTable, type Table, TableEncoder } from '../../mysql/source/table.ts';
 import { encodeSessionOver } from '../net/client-error.ts';
 import { Networks } from '../net/networks.ts';
@@ -50,8 +50,8 @@ const GRANTS_COLUMNS: Table['columns'] = [{ name: 'Grants', type: 'text' }];
 export class SourceSession implements Guest {
   readonly sequence: number;
   readonly relay: SplitSession;
-  readonly #arrival: Arrival;
-  readonly #channel: PacedChannel;
+  readonly #arrival: RelayedArrival;
+  readonly #channel: LinkChannel;
   readonly #host: SplitHost;
   readonly #client: HeaderSource;
   readonly #snapshot: SessionSnapshot;
@@ -59,13 +59,13 @@ export class SourceSession implements Guest {
   #servers: Servers | null = null;
   #nextStatementId = OWN_STATEMENT_IDS_FROM;
 
-  constructor(arrival: Arrival, port: SplitPort, locks: SnapshotLocks) {
-    const { socket, response, answers, takeTurn } = arrival;
-    const channel = new PacedChannel(socket, port.clock, takeTurn);
+  constructor(arrival: RelayedArrival, port: SplitPort, locks: SnapshotLocks) {
+    const { socket, response, answers, secure } = arrival;
+    const channel = new LinkChannel(socket, port.clock, secure);
     this.sequence = arrival.sequence;
     this.#arrival = arrival;
     this.#channel = channel;
-    this.#client = { address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 };
+    this.#client = arrival.client;
     this.#snapshot = new SessionSnapshot({
       user: response.user,
       locks,
@@ -121,7 +121,7 @@ export class SourceSession implements Guest {
       const message = `Access denied for user '${user}'@'${host}' (using password: ${hasPassword ? 'YES' : 'NO'})`;
       return encodeErr({ errno: LOGIN_ERROR.ACCESS_DENIED, sqlState: '28000', message });
     }
-    if (this.#arrival.admit()) return null;
+    if (await this.#arrival.admit()) return null;
     return portError(LOGIN_ERROR.TOO_MANY_CONNECTIONS, '08004', 'the dump port has too many SQL sessions');
   }
 
@@ -163,7 +163,7 @@ export class SourceSession implements Guest {
       case COMMAND.BINLOG_DUMP_GTID:
         return this.#dump(payload, servers);
       case COMMAND.PROCESS_KILL:
-        return payload.length === 5 && this.#arrival.answers.killDump(payload.readUInt32LE(1))
+        return payload.length === 5 && (await this.#arrival.answers.killDump(payload.readUInt32LE(1)))
           ? this.#sayOk(servers)
           : command;
       case COMMAND.RESET_CONNECTION:
@@ -257,7 +257,8 @@ export class SourceSession implements Guest {
     const send = async (make: () => Promise<Table>): Promise<null> => {
       await sendTable(make, { status: servers.state.status, binary }, async (bytes) => {
         if (this.#channel.closed) throw new SessionOver('the client is gone');
-        await this.#channel.send(bytes);
+        this.#channel.write(bytes);
+        await this.#channel.drained();
       });
       return null;
     };
@@ -290,7 +291,7 @@ export class SourceSession implements Guest {
         await this.#snapshot.join(servers);
         return command;
       case 'kill':
-        return answers.killDump(statement.id) ? this.#sayOk(servers) : command;
+        return (await answers.killDump(statement.id)) ? this.#sayOk(servers) : command;
     }
   }
 
@@ -320,35 +321,16 @@ export class SourceSession implements Guest {
   }
 }
 
-/** After this many bytes, the session stops reading from the server until its next turn of the event loop. */
-export const TURN_BYTES = 32 * 1024;
+/** binlogsvr has the client's connection with its TLS, and passes the bytes on in clear. */
+class LinkChannel extends ClientChannel {
+  readonly #secure: boolean;
 
-/** Keeps a long relayed result from occupying the event loop, which also acknowledges commits. */
-export class PacedChannel extends ClientChannel {
-  readonly #takeTurn: () => Promise<void>;
-  #bytes = 0;
-
-  constructor(socket: Socket, clock: Clock, takeTurn: () => Promise<void>) {
+  constructor(socket: Socket, clock: Clock, secure: boolean) {
     super(socket, clock);
-    this.#takeTurn = takeTurn;
+    this.#secure = secure;
   }
 
-  /** Reports a full socket at the end of a turn, and room again at the start of the next one. */
-  override writeAll(pieces: readonly Buffer[]): boolean {
-    const room = super.writeAll(pieces);
-    for (const piece of pieces) this.#bytes += piece.length;
-    if (this.#bytes < TURN_BYTES) return room;
-    this.#bytes = 0;
-    void this.#takeTurn().then(() => {
-      if (this.drained() === null) this.onDrain();
-    });
-    return false;
-  }
-
-  /** Writes a part of one of the port's own answers, and resolves when the next part may follow. */
-  async send(bytes: Buffer): Promise<void> {
-    this.write(bytes);
-    await this.drained();
-    await this.#takeTurn();
+  override get secure(): boolean {
+    return this.#secure;
   }
 }

@@ -1,4 +1,4 @@
-// Chooses the path of mysqld's Unix socket.
+// Chooses the paths of a node's Unix sockets.
 
 import { createHash } from 'node:crypto';
 import { lstat, mkdir } from 'node:fs/promises';
@@ -10,14 +10,14 @@ import { PhxError } from '../../../base/errors.ts';
 export const SOCKET_PATH_BYTES_MAX = 107;
 
 /**
- * Where mysqld's socket goes: in the node's run directory, or, if that path is too long for the kernel, under a short
+ * Where a socket goes, by default mysqld's: in the node's run directory, or, if that path is too long for the kernel, under a short
  * name in a private folder of the temporary directory. The same run directory always gives the same path.
  */
-export function socketPathFor(runDir: string, options: { tmp?: string; uid?: number } = {}): string {
-  const wanted = join(runDir, 'mysqld.sock');
+export function socketPathFor(runDir: string, options: { name?: string; tmp?: string; uid?: number } = {}): string {
+  const wanted = join(runDir, `${options.name ?? 'mysqld'}.sock`);
   if (Buffer.byteLength(wanted) <= SOCKET_PATH_BYTES_MAX) return wanted;
-  const name = createHash('sha256').update(runDir).digest('hex').slice(0, 16);
-  const short = join(privateTmp(options), `${name}.sock`);
+  const hash = createHash('sha256').update(options.name === undefined ? runDir : wanted);
+  const short = join(privateTmp(options), `${hash.digest('hex').slice(0, 16)}.sock`);
   if (Buffer.byteLength(short) <= SOCKET_PATH_BYTES_MAX) return short;
   throw new PhxError(
     'CONFIG_INVALID',
@@ -34,8 +34,8 @@ function privateTmp(options: { tmp?: string; uid?: number }): string {
  * Like `socketPathFor`, and creates the folder. In the shared temporary directory it must be private, or this throws
  * CONFIG_INVALID.
  */
-export async function prepareSocketPath(runDir: string): Promise<string> {
-  const path = socketPathFor(runDir);
+export async function prepareSocketPath(runDir: string, name?: string): Promise<string> {
+  const path = socketPathFor(runDir, name === undefined ? {} : { name });
   if (path.startsWith(`${runDir}/`)) {
     await mkdir(runDir, { recursive: true, mode: 0o700 });
     return path;

@@ -23,7 +23,7 @@ const STARTED_WITH = getPriority();
  * be undone, and mysqld loses against every other program in its control group, so the node must have the group to itself.
  */
 export class Priorities {
-  /** The nice values in a crowd. The check, backups and hooks count as queries. */
+  /** The nice values in a crowd. The check, backups, hooks and dumpsql count as queries. */
   readonly #lease: number;
   readonly #queries: number;
   /** The processes that have those values. */
@@ -71,7 +71,7 @@ export class Priorities {
 /** The supervisor and mysqld come first, because the supervisor is itself starved until it has priority over mysqld. */
 function processesOf({ supervisor, mysqld, binlogsvr, agent, proxy, monitor }: NodePids): ReadonlySet<number> {
   const named = [supervisor, mysqld, binlogsvr, agent, ...proxy, monitor].filter((pid) => pid !== null);
-  return new Set([...named, ...childrenOf(process.pid)]);
+  return new Set([...named, ...childrenOf(process.pid), ...(binlogsvr === null ? [] : childrenOf(binlogsvr))]);
 }
 
 /** Finds out how far the node may raise its priority. RLIMIT_NICE may allow only a part of the way. */

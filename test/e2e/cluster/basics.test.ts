@@ -5,6 +5,7 @@ import { kill, TestCluster } from '../../support/cluster.ts';
 import { fetchWithToken } from '../../support/node-http.ts';
 import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
 import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
+import { describeDumpsql } from './dumpsql.ts';
 import { BALANCER, describeSessionList } from './session-list.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
 
@@ -21,6 +22,7 @@ describe('a running cluster', () => {
   });
 
   describeSessionList(() => cluster);
+  describeDumpsql(() => cluster);
 
   test('the proxy and mysqld run under SCHED_BATCH, but not the processes that keep the lease', async () => {
     const { pids } = await cluster.master();

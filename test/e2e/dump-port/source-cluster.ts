@@ -17,16 +17,20 @@ export const CDC = { user: 'cdc', password: 'password of cdc' };
 export type Start = Readonly<{ file: string; position: number }> | Readonly<{ gtidSet: string }>;
 export type Status = Readonly<{ File: string; Position: number; Executed_Gtid_Set: string }>;
 
-/** The table s.t has one column, and each row is inserted in a transaction of its own. */
 export async function startSourceCluster(): Promise<TestCluster> {
   const cluster = await TestCluster.start();
+  await prepareSource(cluster);
+  return cluster;
+}
+
+/** The table s.t has one column, and each row is inserted in a transaction of its own. */
+export async function prepareSource(cluster: TestCluster): Promise<void> {
   await cluster.sql(
     (await cluster.master()).rw,
     `CREATE DATABASE s; CREATE TABLE s.t (id INT PRIMARY KEY); CREATE ROLE IF NOT EXISTS ${CDC_ROLE};
      CREATE USER ${CDC.user} IDENTIFIED BY '${CDC.password}'; GRANT ${CDC_ROLE} TO ${CDC.user};
      GRANT SELECT ON s.* TO ${CDC.user}`,
   );
-  return cluster;
 }
 
 export async function rowsOf<T = Record<string, unknown>>(connection: Connection, sql: string): Promise<T[]> {

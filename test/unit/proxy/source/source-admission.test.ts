@@ -1,6 +1,7 @@
 // MySQL accounts on the dump port are subject to the settings that protect the client ports.
 
 import { createServer } from 'node:net';
+import { createSecureContext } from 'node:tls';
 import { expect, test } from 'vitest';
 import type { MonoMs } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
@@ -50,7 +51,7 @@ test.each([
       settings: { ...DEFAULT_SPLIT_SETTINGS, requireTls },
       sendsHeader: false,
       leaseLostMs: 1000,
-      replicas: { hold: async () => 0, preferred: () => [] },
+      replicas: { hold: async () => 0, preferred: async () => [] },
     });
     const { port } = master.address() as Readonly<{ port: number }>;
     const lease = { readUntil: Number.MAX_SAFE_INTEGER as MonoMs, readUntilWall: Number.MAX_SAFE_INTEGER };
@@ -62,7 +63,11 @@ test.each([
       host: HOST,
       port: 0,
       account,
-      relay,
+      relay: {
+        newSessionId: () => 1,
+        secureContext: async () => createSecureContext(),
+        serve: (arrival) => relay.serve(arrival),
+      },
       source: MemoryLog.elected(),
     });
     const at = { host: HOST, port: dump.port };

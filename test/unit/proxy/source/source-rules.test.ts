@@ -42,7 +42,7 @@ async function locked() {
   const replicas = [2, 3].map((node) => ({ node, host: '127.0.0.1', port: 0, lagMs: 0, local: false }));
   const locks = new SnapshotLocks({
     replicas: {
-      preferred: () => [3, 2, 1],
+      preferred: async () => [3, 2, 1],
       hold: async (node, { step }) => {
         if (node === 3) throw new PhxError('UNAVAILABLE', 'it does not answer');
         if (step === 'end') throw new PhxError('CANCELLED', 'it became master');
