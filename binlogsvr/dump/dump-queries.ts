@@ -25,6 +25,8 @@ export type QueryAnswer =
   | Readonly<{ kind: 'error'; errno: number; sqlState: string; message: string }>;
 
 const ER_NOT_SUPPORTED_YET = 1235;
+/** The most user variables of a session, and the most columns of a SELECT. Each may hold a whole GTID set. */
+export const VALUES_MAX = 64;
 
 /** Returns a system variable that replicas, mysqlbinlog or CDC clients read before a dump, or null for any other. */
 function systemVariable(name: string, facts: DumpFacts, shown = false): string | null {
@@ -61,12 +63,12 @@ function systemVariable(name: string, facts: DumpFacts, shown = false): string |
   return shown ? (value ? 'ON' : 'OFF') : String(Number(value));
 }
 
-/** Removes comments and the closing semicolon. */
+/** Removes comments and the closing semicolon. Like every pattern here, these must take linear time on any text. */
 export function bareStatement(sql: string): string {
   return sql
-    .replace(/\/\*.*?\*\//gs, ' ')
+    .replace(/\/\*.*?(\*\/|$)/gs, (comment, end) => (end === '' ? comment : ' '))
     .trim()
-    .replace(/;+$/, '');
+    .replace(/(?<!;);+$/, '');
 }
 
 /** Matches a SET statement that reaches beyond the session. */
@@ -82,7 +84,9 @@ export function answerQuery(sql: string, variables: Map<string, string>, facts: 
     // Answering OK would mislead the client, because there is no server here whose settings could change.
     if (GLOBAL_TARGET.test(text)) return unsupported(sql);
     for (const [, name, value] of text.matchAll(/@(\w+)\s*:?=\s*('[^']*'|"[^"]*"|@@[\w.]+|[^,\s]+)/g)) {
-      variables.set((name as string).toLowerCase(), settingOf(value as string, facts));
+      const key = (name as string).toLowerCase();
+      if (variables.size >= VALUES_MAX && !variables.has(key)) return unsupported(`more than ${VALUES_MAX} variables`);
+      variables.set(key, settingOf(value as string, facts));
     }
     return { kind: 'ok' };
   }
@@ -101,11 +105,12 @@ export function answerQuery(sql: string, variables: Map<string, string>, facts: 
 }
 
 function select(list: string, variables: ReadonlyMap<string, string>, facts: DumpFacts): QueryAnswer {
-  const expressions = list.replace(/\s+limit\s+\d+$/i, '').split(',');
+  const expressions = list.replace(/(?<!\s)\s+limit\s+\d+$/i, '').split(',');
+  if (expressions.length > VALUES_MAX) return unsupported(`more than ${VALUES_MAX} columns`);
   const columns: string[] = [];
   const row: (string | null)[] = [];
   for (const raw of expressions) {
-    const [, expression = '', alias] = /^\s*(.*?)(?:\s+as\s+[`'"]?(\w+)[`'"]?)?\s*$/is.exec(raw) ?? [];
+    const [, expression = '', alias] = /^(.*?)(?:(?<!\s)\s+as\s+[`'"]?(\w+)[`'"]?)?$/is.exec(raw.trim()) ?? [];
     columns.push(alias ?? expression);
     const system = /^@@(?:(?:global|session)\.)?(\w+)$/i.exec(expression);
     const user = /^@(\w+)$/.exec(expression);
@@ -131,7 +136,7 @@ function settingOf(text: string, facts: DumpFacts): string {
   return text.replace(/^['"]|['"]$/g, '');
 }
 
-function unsupported(sql: string): QueryAnswer {
+export function unsupported(sql: string): Extract<QueryAnswer, { kind: 'error' }> {
   return {
     kind: 'error',
     errno: ER_NOT_SUPPORTED_YET,

@@ -36,7 +36,7 @@ import { sendTable } from '../../mysql/source/table.ts';
 import type { Consumers } from '../core/log/consumers.ts';
 import type { LogSource } from '../core/log/log-source.ts';
 import { CUT_OFF, type CutOffClients } from './cut-off-clients.ts';
-import { answerQuery, bareStatement, type DumpFacts, heartbeatMsOf } from './dump-queries.ts';
+import { answerQuery, bareStatement, type DumpFacts, heartbeatMsOf, unsupported } from './dump-queries.ts';
 import { DumpSender } from './dump-sender.ts';
 import type { DumpSlots } from './dump-slots.ts';
 import type { DumpStart } from './dump-stream.ts';
@@ -113,6 +113,12 @@ export type Shared = Readonly<{
 const OUTSIDE_READ_BYTES = 512 * 1024;
 /** A replica sends only short commands before its dump, so a longer one comes from something else. */
 const COMMAND_BYTES_MAX = 4 * 1024 * 1024;
+/** Queries are matched on the event loop of commits. Replicas and CDC clients send far shorter ones. */
+export const QUERY_BYTES_MAX = 16 * 1024;
+/** An outside client's dump command may be this much longer than the log's GTID set. Decoding 1 MiB takes 0.1 s. */
+export const DUMP_EXTRA_BYTES_MAX = 256 * 1024;
+/** A client's position is cut to this length in the log. */
+const LOGGED_CHARS_MAX = 4096;
 /** The most unprocessed input that is buffered for a client. The limit is much lower before login. */
 const INPUT_BYTES_MAX = 2 * COMMAND_BYTES_MAX;
 const LOGIN_INPUT_BYTES_MAX = 256 * 1024;
@@ -365,6 +371,10 @@ export class DumpSession {
 
   async #commands(): Promise<void> {
     for (;;) {
+      // A client that sends without reading gets one answer buffered, and one command in each turn.
+      if (this.#socket.writableNeedDrain) await once(this.#socket, 'drain', { signal: this.#gone.signal });
+      if (this.#reader.pendingBytes > 0) await this.#shared.takeTurn();
+      this.#gone.signal.throwIfAborted();
       const { payload } = await this.#next();
       switch (payload[0]) {
         case COMMAND.QUIT:
@@ -374,7 +384,8 @@ export class DumpSession {
           this.#send(encodeOk({}), 1);
           break;
         case COMMAND.QUERY:
-          await this.#answer(payload.subarray(1).toString());
+          if (payload.length <= QUERY_BYTES_MAX) await this.#answer(payload.subarray(1).toString());
+          else this.#send(encodeErr(unsupported(`a query of ${payload.length} bytes`)), 1);
           break;
         case COMMAND.REGISTER_REPLICA:
           parseRegisterReplica(payload);
@@ -431,7 +442,7 @@ export class DumpSession {
   }
 
   async #dump(command: Buffer): Promise<void> {
-    const { start: asked, serverId, flags } = parseDump(command);
+    const { readStart, serverId, flags } = parseDump(command);
     // The master of a standby cluster may have the same server id.
     const own = !this.#relayed && this.#channel === '' && serverId === this.#options.ownServerId;
     // A replica made from a copy of this node's files has the same UUID as its mysqld, so the prefix separates them.
@@ -463,6 +474,13 @@ export class DumpSession {
     const { writer } = sender;
     try {
       const { source, ownSource = source, applier, clock, log } = this.#options;
+      const extraBytes = command.length - DUMP_EXTRA_BYTES_MAX;
+      if (!own && extraBytes > 0 && extraBytes > source.state.gtidSet.encode().length)
+        throw new PhxError(
+          'TOO_LARGE',
+          `the dump command has ${command.length} bytes, far more than the log's GTID set`,
+        );
+      const asked = readStart();
       // The agent has checked the GTIDs of the node's own mysqld.
       const start = own ? asked : await this.#shared.log.checkedStart(asked, this.#replicaUuid);
       const stream = await DumpFeed.open(own ? ownSource : source, start, {
@@ -490,7 +508,7 @@ export class DumpSession {
       using _watched = own
         ? undefined
         : this.#shared.cutOff.watch({ name: this.#replicaName, hasEverything: () => sender.isAtEnd, close: sendOn });
-      this.#options.log.info('dump started', { client: this.name, from: describe(start) });
+      this.#options.log.info('dump started', { client: this.name, from: describe(start).slice(0, LOGGED_CHARS_MAX) });
       await sender.send(stream, (flags & DUMP_NON_BLOCK) !== 0);
       this.#send(encodeEof(), writer.sequence);
     } catch (error) {
@@ -542,16 +560,16 @@ export class DumpSession {
   }
 }
 
-/** @throws PhxError MYSQL_PROTOCOL, GTID_INVALID */
-function parseDump(command: Buffer): Readonly<{ start: DumpStart }> & Pick<BinlogDump, 'serverId' | 'flags'> {
+/** @throws PhxError MYSQL_PROTOCOL; `readStart` throws GTID_INVALID */
+function parseDump(command: Buffer): Readonly<{ readStart: () => DumpStart }> & Pick<BinlogDump, 'serverId' | 'flags'> {
   if (command[0] === COMMAND.BINLOG_DUMP) {
     const { file, position, serverId, flags } = parseBinlogDump(command);
     // MySQL reads the name as a C string, and some clients end it with a NUL.
-    return { start: { kind: 'file', name: file.split('\0')[0] ?? '', position }, serverId, flags };
+    return { readStart: () => ({ kind: 'file', name: file.split('\0', 1)[0] ?? '', position }), serverId, flags };
   }
   const { gtidSet, serverId, flags } = parseBinlogDumpGtid(command);
   return {
-    start: { kind: 'gtid', has: gtidSet.length === 0 ? GtidSet.EMPTY : GtidSet.decode(gtidSet) },
+    readStart: () => ({ kind: 'gtid', has: gtidSet.length === 0 ? GtidSet.EMPTY : GtidSet.decode(gtidSet) }),
     serverId,
     flags,
   };

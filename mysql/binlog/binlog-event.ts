@@ -371,7 +371,7 @@ export type QueryEvent = Readonly<{ threadId: number; errorCode: number; databas
  * Parses a query event. Its body is:
  *   thread u32 | seconds u32 | database length u8 | error u16 | status length u16 | status | database\0 | statement
  */
-export function parseQuery(event: Uint8Array, withCrc = true): QueryEvent {
+export function parseQuery(event: Uint8Array, withCrc = true, sqlBytesMax = Number.POSITIVE_INFINITY): QueryEvent {
   const reader = bodyOf(event, [EVENT_TYPE.QUERY], 'query event', withCrc);
   const threadId = reader.u32();
   reader.skip(4);
@@ -380,7 +380,7 @@ export function parseQuery(event: Uint8Array, withCrc = true): QueryEvent {
   reader.skip(reader.u16());
   const database = reader.text(databaseLength);
   reader.skip(1);
-  return { threadId, errorCode, database, sql: reader.text(reader.remaining) };
+  return { threadId, errorCode, database, sql: reader.text(Math.min(reader.remaining, sqlBytesMax)) };
 }
 
 /** Returns the number by which the storage engines know the transaction. */

@@ -25,6 +25,8 @@ import { checkedStart, type StartContext } from './requested-start.ts';
 
 /** A longer statement is cut in the column Info. */
 const INFO_LENGTH_MAX = 16 * 1024;
+/** A piece of SHOW BINLOG EVENTS ends after this many rows, or bytes of events. The events that OFFSET skips count too. */
+const PIECE_MAX = { rows: 256, bytes: 64 * 1024 } as const;
 
 /** The names that MySQL gives the types of events that the log can hold. */
 const TYPE_NAMES: Readonly<Record<number, string>> = {
@@ -68,13 +70,14 @@ async function eventRows(context: StartContext, statement: ShowEvents): Promise<
   // A file whose start is purged is shown from its first retained event, where a dump can start.
   const asked = isCut && statement.from <= FILE_START ? '' : name;
   const start = await checkedStart(context, { kind: 'file', name: asked, position: statement.from });
-  const stream = await DumpStream.open(source, start, { serverId: 0, crc: true, readBytes: 64 * 1024 });
+  const stream = await DumpStream.open(source, start, { serverId: 0, crc: true, readBytes: PIECE_MAX.bytes });
   return rowsOf(stream, { ...statement, file: name }, !isCut && statement.from <= FILE_START);
 }
 
 async function* rowsOf(stream: DumpStream, statement: ShowEvents, withHeader: boolean): AsyncGenerator<TableRow[]> {
   const { file, offset, limit } = statement;
   let seen = 0;
+  let bytes = 0;
   let rows: TableRow[] = [];
   for await (const events of stream.events()) {
     let ended = false;
@@ -85,14 +88,16 @@ async function* rowsOf(stream: DumpStream, statement: ShowEvents, withHeader: bo
       if (ended) break;
       if (type === EVENT_TYPE.ROTATE || (isHeader && !withHeader)) continue;
       seen += 1;
+      bytes += size;
       const end = isHeader ? FILE_START + size : logPos;
       if (seen > offset)
         rows.push([file, end - size, TYPE_NAMES[type] ?? 'Unknown', serverId, end, infoOf(event, type)]);
     }
     if (ended) break;
-    if (events.length > 0 && rows.length < 256) continue;
+    if (events.length > 0 && rows.length < PIECE_MAX.rows && bytes < PIECE_MAX.bytes) continue;
     yield rows;
     rows = [];
+    bytes = 0;
   }
   yield rows;
 }
@@ -106,7 +111,8 @@ function infoOf(event: Buffer, type: number): string {
     case EVENT_TYPE.FORMAT_DESCRIPTION:
       return `Server ver: ${parseFormatDescription(event).serverVersion}, Binlog ver: 4`;
     case EVENT_TYPE.QUERY: {
-      const { database, sql } = parseQuery(event);
+      // A character has up to three bytes for each unit of its length.
+      const { database, sql } = parseQuery(event, true, 3 * INFO_LENGTH_MAX);
       const use = database === '' || /^(BEGIN|COMMIT)$/.test(sql) ? '' : `use \`${database}\`; `;
       return `${use}${sql.slice(0, INFO_LENGTH_MAX)}`;
     }

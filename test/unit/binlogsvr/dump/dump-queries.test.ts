@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { answerQuery, type DumpFacts, heartbeatMsOf } from '../../../../binlogsvr/dump/dump-queries.ts';
+import { answerQuery, type DumpFacts, heartbeatMsOf, VALUES_MAX } from '../../../../binlogsvr/dump/dump-queries.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 
 const facts: DumpFacts = {
@@ -77,6 +77,19 @@ test.each([
   "SET @x = 'global y', @y = 1",
 ])('%s is what a replica says', (sql) => {
   expect(answerQuery(sql, new Map(), facts)).toMatchObject({ kind: 'ok' });
+});
+
+test('a session cannot collect variables, or multiply a value by columns, without end', () => {
+  const variables = new Map<string, string>();
+  for (let i = 0; i < VALUES_MAX; i += 1) expect(rows(`SET @v${i} = 1`, variables)).toEqual({ kind: 'ok' });
+  expect(rows('SET @more = 1', variables)).toMatchObject({ errno: 1235 });
+  expect(rows('SET @v0 = 2', variables)).toEqual({ kind: 'ok' });
+  expect(rows(`SELECT 1${',@@gtid_executed'.repeat(VALUES_MAX)}`)).toMatchObject({ errno: 1235 });
+});
+
+// A pattern that tries each place anew would need hours for these.
+test.each(['/* ', ';', ' ', ' as', ' limit 1'])('a long run of "%s" is refused like any unknown query', (part) => {
+  expect(rows(`SELECT x${part.repeat(1_000_000)} x y`)).toMatchObject({ errno: 1235 });
 });
 
 test.each([

@@ -8,9 +8,10 @@ import { PhxError } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import { type DumpServer, startDumpServer } from '../../../../binlogsvr/dump/dump-server.ts';
+import { DUMP_EXTRA_BYTES_MAX, QUERY_BYTES_MAX } from '../../../../binlogsvr/dump/dump-session.ts';
 import { DUMP_CLIENTS_MAX, DumpSlots, RELAYED_MAX } from '../../../../binlogsvr/dump/dump-slots.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { encodeBinlogDumpGtid } from '../../../../mysql/protocol/command.ts';
+import { COMMAND, encodeBinlogDumpGtid } from '../../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import { isErr, parseErr } from '../../../../mysql/protocol/result.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
@@ -65,9 +66,9 @@ describe('the dump port', () => {
     return client;
   };
   /** Starts a dump. Returns the error number, or 0 if events arrive. */
-  const dump = async (client: RawMysql, serverId: number, uuid = ''): Promise<number> => {
+  const dump = async (client: RawMysql, serverId: number, uuid = '', has = GtidSet.EMPTY): Promise<number> => {
     await client.run(`SET @source_binlog_checksum = 'CRC32', @replica_uuid = '${uuid}'`);
-    client.send(encodeBinlogDumpGtid({ flags: 0, serverId, file: '', position: 4, gtidSet: GtidSet.EMPTY.encode() }));
+    client.send(encodeBinlogDumpGtid({ flags: 0, serverId, file: '', position: 4, gtidSet: has.encode() }));
     const answer = await client.next();
     return isErr(answer) ? parseErr(answer).errno : 0;
   };
@@ -106,6 +107,33 @@ describe('the dump port', () => {
     await expect(dump(await logIn(), 5000)).rejects.toThrow('closed the connection');
     vi.spyOn(log, 'readLog').mockRejectedValue(new PhxError('PURGED', 'it is gone'));
     expect(await dump(await logIn(), 5000)).toBe(1236);
+  });
+
+  test('refuses a long query, and the session goes on', async () => {
+    const client = await logIn();
+    await expect(client.run(`SET @a = '${'x'.repeat(QUERY_BYTES_MAX)}'`)).rejects.toThrow('a query of');
+    expect(await client.rows('SELECT 1')).toEqual([['1']]);
+  });
+
+  test("refuses a GTID set that is far larger than the log's, except from the node's own mysqld", async () => {
+    const gaps = Array.from({ length: DUMP_EXTRA_BYTES_MAX / 16 + 100 }, (_, i) => 2 * i + 1);
+    const has = GtidSet.parse(`bbbbbbbb-0000-0000-0000-000000000001:${gaps.join(':')}`);
+    expect(await dump(await logIn(), 5000, '', has)).toBe(1236);
+    expect(await dump(await logIn(), OWN, '', has)).toBe(0);
+  });
+
+  test('lets other work run between the commands that a client has sent at once', async () => {
+    const client = await logIn();
+    const pings = 200;
+    let turns = 0;
+    let next = setImmediate(function count() {
+      turns += 1;
+      next = setImmediate(count);
+    });
+    for (let i = 0; i < pings; i += 1) client.send(Buffer.from([COMMAND.PING]));
+    for (let i = 0; i < pings; i += 1) await client.next();
+    clearImmediate(next);
+    expect(turns).toBeGreaterThan(pings / 2);
   });
 
   /** Returns a socket that has received the greeting and stays open when the server closes its side. */
