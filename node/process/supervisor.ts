@@ -38,7 +38,7 @@ import { isSessionsAnswer, isSessionsQuestion } from './worker-sessions.ts';
  * The parent of all processes of a node. It only starts, restarts and stops them and passes messages on, so that it
  * neither blocks nor dies. If it dies anyway, the kernel kills every child (launcher.ts).
  *
- *    supervisor ─┬─ binlogsvr  (sync inside)      restarted at once, then with back-off
+ *    supervisor ─┬─ binlogsvr  (sync inside)      restarted at once, then with back-off; starts dumpsql itself
  *                ├─ agent                         restarted; mysqld stays (a witness has neither)
  *                ├─ proxy worker × N              restarted, gets the last view
  *                ├─ monitor                       restarted, gets the last view; collects the others' metrics
