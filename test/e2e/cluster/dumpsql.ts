@@ -35,6 +35,7 @@ export function describeDumpsql(clusterOf: () => TestCluster): void {
 
     it('starts only for a session, and says so if it cannot', async () => {
       expect(children()).toEqual([]);
+      rmSync(socketPath, { force: true }); // A process that was killed leaves its socket behind.
       mkdirSync(socketPath);
       await expect(open()).rejects.toMatchObject({ errno: 1053, message: expect.stringContaining('has not started') });
       expect(readFileSync(join(cluster.nodeDir(master.id), 'log', 'binlogsvr.log'), 'utf8')).toMatch(
