@@ -534,10 +534,11 @@ async function waitsForAck(admin: Connection): Promise<void> {
   });
 }
 
-/** Runs one node as on a separate host. */
+/** Runs one node as on a separate host. Its read-only port serves old rows too. */
 function runNode(cluster: TestCluster, id: number): { stop(): Promise<void> } {
   const config = join(cluster.nodeDir(id), 'node.toml');
-  const child: ChildProcess = spawn(process.execPath, [BIN, 'node', '--config', config], { stdio: 'ignore' });
+  const env = { ...process.env, PHXSQL_PROXY_READS_WITHOUT_MAJORITY: 'true' };
+  const child: ChildProcess = spawn(process.execPath, [BIN, 'node', '--config', config], { env, stdio: 'ignore' });
   let ended = false;
   child.once('exit', () => {
     ended = true;
