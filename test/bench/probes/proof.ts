@@ -16,6 +16,7 @@ const { values: flags } = parseArgs({
 const TABLES = Array.from({ length: Number(flags.tables) }, (_, i) => `bench.t${i}`);
 const ROWS = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100) SELECT i, i, UUID() FROM n`;
 
+console.log('Starting three nodes.');
 await using cluster = await startCluster();
 
 async function secondsOf(work: () => Promise<unknown>): Promise<number> {

@@ -21,6 +21,7 @@ const { values: flags } = parseArgs({
   options: { reads: text('master'), threads: text('16'), rounds: text('5'), seconds: text('3'), only: text('') },
 });
 
+console.log('Starting three nodes.');
 await using stack = new AsyncDisposableStack();
 const ours = stack.adopt(await startOurs({ config: `[split]\nreads = "${flags.reads}"\n` }), (rig) => rig.down());
 await prepare(ours.endpoint);

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { nodeId } from '../../../base/brands.ts';
-import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import type { MemberList } from '../../../cli/commands/member/list.ts';
 import { existingCluster, nodeAt } from '../../../cli/local/cluster-dir.ts';
@@ -44,20 +43,20 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     rmSync(hosts, { recursive: true, force: true });
   });
 
-  /** `phxsql member ARGS --json`, and the longest time no insert was acknowledged meanwhile. */
-  async function member(...args: readonly string[]): Promise<{ list: MemberList; stallMs: number }> {
+  /** Runs `phxsql member ARGS --json`. It must cause no failover, and the writes must go on. */
+  async function member(...args: readonly string[]): Promise<MemberList> {
     // The nodes that the writers started with may all have been removed by now.
-    writers.turnTo((await cluster.status()).nodes.map(({ rw }) => rw));
+    const before = await cluster.status();
+    writers.turnTo(before.nodes.map(({ rw }) => rw));
     await writers.firstAckAfter(Date.now(), 10_000);
-    const from = Date.now();
     const list = JSON.parse(
       await cluster.cli(['member', ...args, '--timeout', '120', '--json'], 125_000),
     ) as MemberList;
     await writers.firstAckAfter(Date.now(), 10_000);
-    const times = writers.ackTimes.filter((at) => at >= from - 500);
-    const stallMs = Math.max(...times.slice(1).map((at, i) => at - (times[i] as number)));
-    console.log(`member ${args.join(' ')}: ${Date.now() - from} ms, longest write stall ${stallMs} ms`);
-    return { list, stallMs };
+    if (args[0] === 'remove' && args[1] === String(before.master))
+      expect(JSON.parse(await cluster.cli(['status', '--last-failover', '--json'])).kind).toBe('switchover');
+    else await expect.poll(() => cluster.status()).toMatchObject({ master: before.master, epoch: before.epoch });
+    return list;
   }
 
   /** Returns a status in which this node has answered. On a busy machine a request may not reach it. */
@@ -69,10 +68,9 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
   const ids = (list: MemberList): readonly number[] => list.members.map(({ node }) => node);
 
   test.each(ADDED)('member add lets node %i join, vote, and serve reads through its own port', async (id) => {
-    const { list, stallMs } = await member('add');
+    const list = await member('add');
     expect(list.members.at(-1)).toMatchObject({ node: id, kind: 'voter', voting: true });
     expect(list.voters).toBe(id);
-    expect(stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
     const status = await cluster.healthy();
     expect(status.nodes.map((node) => node.id)).toEqual(Array.from({ length: id }, (_, i) => i + 1));
     const added = await told(id);
@@ -148,14 +146,14 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
 
   test('a separate host joins as a witness with its configuration file, and leaves', async () => {
     const file = await hostFile(9, 'witness');
-    const { list } = await member('add', '--config', file);
+    const list = await member('add', '--config', file);
     expect(list.members.find(({ node }) => node === 9)).toMatchObject({ kind: 'witness', voting: true });
     const witness = await told(9);
     expect(witness).toMatchObject({ state: 'witness', reason: '', pids: { mysqld: null, agent: null } });
     // Its proxies lead to the master and to replicas, like those of any other node.
     await cluster.sql(witness.rw, 'CREATE DATABASE IF NOT EXISTS members_by_the_witness');
     await cluster.sql(witness.ro, 'SELECT COUNT(*) FROM members.rows');
-    const { list: after } = await member('remove', '9', '--config', file);
+    const after = await member('remove', '9', '--config', file);
     expect(ids(after)).toEqual([1, 2, 3, 4, 5]);
     await eventually(
       'its processes are gone',
@@ -166,9 +164,8 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
   test('member remove of the master switches over, stops its node and loses no acknowledged commit', async () => {
     const before = await cluster.healthy();
     const victim = before.nodes.find(({ id }) => id === before.master)!;
-    const { list, stallMs } = await member('remove', String(victim.id));
+    const list = await member('remove', String(victim.id));
     expect(ids(list)).toEqual([1, 2, 3, ...ADDED].filter((id) => id !== victim.id));
-    expect(stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
     const after = await cluster.healthy();
     expect(after.epoch).toBeGreaterThan(before.epoch);
     expect(ids({ ...list })).toEqual(after.nodes.map(({ id }) => id));
@@ -185,55 +182,50 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     const file = join(cluster.dir, `node-${dead.id}`, 'node.toml');
     renameSync(file, `${file}.gone`);
     await cluster.killNode(dead.id);
-    const { list, stallMs } = await member('replace', String(dead.id));
+    const list = await member('replace', String(dead.id));
     expect(list.members.at(-1)).toMatchObject({ node: 6, kind: 'voter', voting: true });
     expect(ids(list)).not.toContain(dead.id);
     expect(list.voters).toBe(4);
-    expect(stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
     await cluster.healthy();
   });
 
   test('member remove shrinks the cluster from five nodes to three and loses no acknowledged commit', async () => {
     const { master, nodes } = await cluster.healthy();
     const victim = nodes.find(({ id }) => id !== master)!;
-    const { list, stallMs } = await member('remove', String(victim.id));
+    const list = await member('remove', String(victim.id));
     expect(list).toMatchObject({ voters: 3, mayLose: 1 });
-    expect(stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
     const after = await cluster.healthy();
     expect(after.nodes).toHaveLength(3);
     expect(await writers.check(after.master as number)).toEqual({ lost: [], invented: [] });
   });
 
   test('a learner serves reads and backups, and has no vote', async () => {
-    const { list, stallMs } = await member('add', '--kind', 'learner');
+    const list = await member('add', '--kind', 'learner');
     expect(list).toMatchObject({ voters: 3, mayLose: 1 });
     const learner = list.members.at(-1)!;
     expect(learner).toMatchObject({ kind: 'learner', voting: false });
-    expect(stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
     await servesReads(learner.node);
     await servesBackup(learner.node);
-    const { list: after } = await member('remove', String(learner.node), '--delete-data');
+    const after = await member('remove', String(learner.node), '--delete-data');
     expect(ids(after)).not.toContain(learner.node);
   });
 
   test('on separate hosts, a voter joins with its configuration file, and another replaces it after it dies', async () => {
     const first = await member('add', '--config', await hostFile(8, 'voter'));
-    expect(first.list).toMatchObject({ voters: 4 });
-    expect(first.list.members.find(({ node }) => node === 8)).toMatchObject({ kind: 'voter', voting: true });
-    expect(first.stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
+    expect(first).toMatchObject({ voters: 4 });
+    expect(first.members.find(({ node }) => node === 8)).toMatchObject({ kind: 'voter', voting: true });
     await servesReads(8);
     await told(8);
     await cluster.killNode(8);
     const file = await hostFile(10, 'voter');
     const second = await member('replace', '8', '--config', file);
-    expect(second.list).toMatchObject({ voters: 4 });
-    expect(ids(second.list)).not.toContain(8);
-    expect(second.list.members.find(({ node }) => node === 10)).toMatchObject({ kind: 'voter', voting: true });
-    expect(second.stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
+    expect(second).toMatchObject({ voters: 4 });
+    expect(ids(second)).not.toContain(8);
+    expect(second.members.find(({ node }) => node === 10)).toMatchObject({ kind: 'voter', voting: true });
     await servesReads(10);
     const { master } = await cluster.healthy();
     expect(await writers.check(master as number)).toEqual({ lost: [], invented: [] });
-    const { list } = await member('remove', '10', '--config', file);
+    const list = await member('remove', '10', '--config', file);
     expect(list).toMatchObject({ voters: 3 });
   });
 

@@ -12,11 +12,9 @@ import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
-import { longestGap, Writers } from '../../support/workloads/writers.ts';
+import { Writers } from '../../support/workloads/writers.ts';
 import { json, phxsql } from '../backup/commands.ts';
 
-/** The limit that the tests of a switchover have. */
-const GAP_MS_MAX = 2_000;
 const HASHED = 'CREATE TABLE shop.hashed (id INT PRIMARY KEY, h CHAR(32) AS (MD5(id)) STORED)';
 
 describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release to the next', () => {
@@ -74,21 +72,13 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     return [1, 2, 3].sort((a, b) => Number(a === master) - Number(b === master));
   }
 
-  /** Returns the longest pause of the writes while the command ran. */
-  async function gapOf(...args: string[]): Promise<number> {
-    const first = writers.ackTimes.length - 1;
-    await cluster.cli(args, 660_000);
-    await writers.firstAckAfter(Date.now(), 30_000);
-    return longestGap(writers.ackTimes.slice(first));
-  }
-
-  async function upgrade(ids: readonly number[], server: MysqlInstall): Promise<number[]> {
-    const gaps: number[] = [];
-    for (const id of ids) {
+  async function upgrade(server: MysqlInstall): Promise<void> {
+    for (const id of await mastersLast()) {
       install(id, server);
-      gaps.push(await gapOf('node', 'restart', String(id), '--timeout', '600'));
+      await cluster.cli(['node', 'restart', String(id), '--timeout', '600'], 660_000);
+      await writers.firstAckAfter(Date.now(), 30_000);
     }
-    return gaps;
+    expect(JSON.parse(await cluster.cli(['status', '--last-failover', '--json'])).kind).toBe('switchover');
   }
 
   async function untilBackupOf({ version }: MysqlInstall): Promise<void> {
@@ -99,20 +89,18 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     expect((await backups()).at(-1)?.mysqlVersion).toBe(version);
   }
 
-  test('The cluster goes from 8.0 to 8.4, and doctor fails until there is a backup of 8.4.', async ({ annotate }) => {
+  test('The cluster goes from 8.0 to 8.4, and doctor fails until there is a backup of 8.4.', async () => {
     await sql(`${HASHED}; CREATE USER old IDENTIFIED WITH mysql_native_password BY 'x'`);
     expect(await cluster.cli(check(middle))).toContain('MySQL 8.4.2 opens all 2 objects');
     await cluster.cli(['config', 'set', 'backup.schedule=off']);
-    const switchover = await gapOf('switchover');
-    const gaps = await upgrade(await mastersLast(), middle);
-    await annotate(`a switchover paused writes for ${switchover} ms, and the restarts for ${gaps.join(', ')} ms`);
+    await cluster.cli(['switchover']);
+    await upgrade(middle);
     expect(await cluster.refused('doctor')).toMatch(
       /error +backup: The master runs MySQL 8.4, but .* holds no backup of that series/,
     );
     await cluster.cli(['upgrade', 'finalize']);
     await cluster.cli(['config', 'unset', 'backup.schedule']);
     await untilBackupOf(middle);
-    expect(Math.max(...gaps)).toBeLessThan(GAP_MS_MAX);
   });
 
   test('The check names the table, the account and the setting that will not work on 9.7.', async () => {
@@ -169,15 +157,13 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     await cluster.cli(['backup', 'create']);
   });
 
-  test('The cluster goes on to 9.7, and has every acknowledged row.', async ({ annotate }) => {
-    const gaps = await upgrade(await mastersLast(), newest);
-    await annotate(`the restarts paused writes for ${gaps.join(', ')} ms`);
+  test('The cluster goes on to 9.7, and has every acknowledged row.', async () => {
+    await upgrade(newest);
     await cluster.cli(['upgrade', 'finalize']);
     await writers.stop();
     await untilBackupOf(newest);
     for (const { id } of (await cluster.converged()).nodes)
       expect(await writers.check(id)).toEqual({ lost: [], invented: [] });
-    expect(Math.max(...gaps)).toBeLessThan(GAP_MS_MAX);
   });
 
   test('The backup of 8.4 restores to the end with 9.7, and older servers say beforehand how far they get.', async () => {

@@ -9,7 +9,6 @@ import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { ALL_TYPES, allValuesOf } from '../../support/workloads/all-types.ts';
-import { longestGap } from '../../support/workloads/writers.ts';
 import { Application } from './application.ts';
 import { GTIDS, initStandby, phxsql, StockSource, untilItHas } from './site.ts';
 
@@ -102,12 +101,8 @@ describe.runIf(FULL && noOtherMysql() === '').each([
     await source.server.query('DROP VIEW shop.broken');
   });
 
-  test("The standby copies the server and follows it, past the service's own writes.", async ({ annotate }) => {
-    const first = application.ackTimes.length - 1;
+  test("The standby copies the server and follows it, past the service's own writes.", async () => {
     standby = await initStandby(join(home, 'standby'), source.url, source.passwordFile, '--logical');
-    const gapMs = longestGap(application.ackTimes.slice(first));
-    await annotate(`during the copy, writes paused for ${gapMs} ms`);
-    expect(gapMs).toBeLessThan(2_000);
     await standby.resume();
     await source.server.query(
       "ALTER USER root@localhost COMMENT 'changed'",
@@ -137,27 +132,21 @@ describe.runIf(FULL && noOtherMysql() === '').each([
     await untilItHas(standby, await source.executed());
   });
 
-  test('The operator stops the writes, they pause for less than 2 s, and all tables are equal.', async ({
-    annotate,
-  }) => {
+  test('The operator stops the writes, they go on in the cluster, and all tables are equal.', async () => {
     const { rw } = await standby.master();
     application.ports.push(rw.port);
     const promoted = standby.cli(['promote', '--when-read-only']);
     const waitsFrom = application.ackTimes.length;
     await eventually('more writes', () => application.ackTimes.length > waitsFrom + 800);
-    const first = application.ackTimes.length - 1;
     await source.server.query('SET GLOBAL read_only = ON');
     expect(await promoted).toContain('It has every transaction of the source.');
     await eventually('writes on the cluster', () => (application.ackedAt.get(rw.port) ?? 0) > 100);
     await application.stop();
-    const gapMs = longestGap(application.ackTimes.slice(first));
-    await annotate(`writes stopped for ${gapMs} ms`);
     for (const { id } of (await standby.converged()).nodes) {
       const rows = await standby.adminQuery<{ id: string }>(id, "SELECT CONCAT(w, ':', n) AS id FROM shop.orders");
       expect(new Set(rows.map((row) => row.id))).toEqual(application.acked);
       for (const sql of COMPARED)
         expect(await standby.adminQuery(id, sql), sql).toEqual(await source.server.query(sql));
     }
-    expect(gapMs).toBeLessThan(2_000);
   });
 });

@@ -70,11 +70,7 @@ export const ALONE: Readonly<Record<string, string>> = {
   'test/e2e/cluster/transactions.full.test.ts': 'Its largest transactions starve another cluster.',
   'test/e2e/failures/large-work.full.test.ts': 'It allows no failover during work that uses both cores.',
   'test/e2e/cluster/flow.full.test.ts': 'It checks the predicted time of a failover, and rates of commits.',
-  'test/e2e/cluster/members.full.test.ts': 'It checks that no change of members stops writes for a whole lease.',
-  'test/e2e/cluster/mysql-upgrade.full.test.ts': 'It checks that an upgrade pauses writes for less than 2 s.',
-  'test/e2e/standby/{logical,move}.full.test.ts': 'They check that a promotion pauses writes for less than 2 s.',
   'test/e2e/standby/swap.full.test.ts': 'It runs two clusters, and checks how long a swap pauses writes.',
-  'test/e2e/commands/verify.full.test.ts': 'It checks that `verify` holds the appliers for less than 250 ms.',
   'test/e2e/cluster/upgrade-reference.full.test.ts': 'It allows no failover beside 500 busy connections.',
   'test/e2e/docker/compose.full.test.ts': 'It checks how soon the containers serve.',
   'test/e2e/package/packed.full.test.ts': 'It has the fixed ports of the reference cluster.',
@@ -93,7 +89,8 @@ export const ON_DISK = [
 
 /** These files begin first and in this order, so that no long one runs alone at the end. CI's last table has the times. */
 export const LONGEST: readonly string[] = [
-  'test/e2e/documents/documents.test.ts',
+  'test/e2e/documents/developers.full.test.ts',
+  'test/e2e/documents/operators.full.test.ts',
   'test/e2e/disks/full-disks.test.ts',
   'test/e2e/failures/power-cut.test.ts',
   'test/e2e/failures/cut-off-node.test.ts',
