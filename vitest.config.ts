@@ -4,7 +4,7 @@ import { keepCompiledCode } from './cli/compile-cache.ts';
 import { FileRecorder } from './test/support/run/file-recorder.ts';
 import { LongestFirst } from './test/support/run/longest-first.ts';
 import { passedFiles } from './test/support/run/record.ts';
-import { ALONE, END_TO_END, filesOf, filesOfTier, ISOLATED, PARTS } from './test/support/run/test-files.ts';
+import { ALONE, CLIENTS, END_TO_END, filesOf, filesOfTier, ISOLATED, PARTS } from './test/support/run/test-files.ts';
 import { FULL } from './test/support/tier.ts';
 import { WAIT_MS_MAX } from './test/support/wait.ts';
 
@@ -26,7 +26,11 @@ const include = (patterns: readonly string[], except: readonly string[] = []): s
   ...files.intersection(filesOf(patterns)).difference(filesOf(except)),
 ];
 
+/** test/support/tier.ts gives these to cases. */
+const tags = [{ name: 'extra' }, { name: 'final' }];
+
 const unit = {
+  tags,
   // Node loads the sources itself. Under Vite every use of an import calls a getter, which slows down the simulator.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   setupFiles: ['test/support/run/own-time.ts', 'test/support/run/property-seed.ts'],
@@ -37,6 +41,7 @@ const unit = {
 };
 
 const e2e = {
+  tags,
   globalSetup: 'test/support/run/build.ts',
   setupFiles: ['test/support/run/own-time.ts', 'test/support/run/real-disk.ts', 'test/support/evidence/on-failure.ts'],
   testTimeout: FULL || large ? 3_600_000 : 600_000,
@@ -44,7 +49,7 @@ const e2e = {
   expect: { poll: { timeout: WAIT_MS_MAX } },
 };
 
-const clients = [...filesOf(['test/clients/*.test.ts']).difference(passed)];
+const clients = [...filesOf(CLIENTS).difference(passed)];
 
 /**
  * Three groups run one after the other. Tests of single parts run in parallel. Tests with real mysqlds and clusters run
@@ -52,10 +57,15 @@ const clients = [...filesOf(['test/clients/*.test.ts']).difference(passed)];
  */
 export default defineConfig({
   test: {
-    reporters: record === undefined ? ['default'] : ['default', new FileRecorder(record, stage)],
+    reporters:
+      record === undefined
+        ? ['default']
+        : ['default', new FileRecorder(record, stage, tier === 'extra' ? 'extra' : undefined)],
     // A stage that was interrupted just after its last file has nothing left to run.
     passWithNoTests: passed.size > 0,
     sequence: { sequencer: LongestFirst },
+    tags,
+    ...(tier === 'extra' ? { tagsFilter: ['extra || final'] } : FULL ? {} : { tagsFilter: ['!extra'] }),
     projects: [
       { test: { ...unit, name: 'unit', include: include(ISOLATED) } },
       { test: { ...unit, name: 'unit-shared', include: include(PARTS, ISOLATED), isolate: false } },

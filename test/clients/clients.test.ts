@@ -2,7 +2,8 @@
  * Runs real client libraries through the three client ports of one cluster, before and after a switchover, and then
  * their pools during maintenance.
  *
- * PHXSQL_CLIENTS=short leaves out those that need a compiler, and the frameworks. The tests of this file depend on their order.
+ * PHXSQL_CLIENTS=short leaves out those that need a compiler, and the frameworks. PHXSQL_CLIENTS=rest leaves out
+ * what the short form runs in the same way. The tests of this file depend on their order.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -17,6 +18,9 @@ import { describeMaintenance } from './maintenance.ts';
 type PortName = 'rw' | 'ro' | 'split';
 
 const SHORT = process.env['PHXSQL_CLIENTS'] === 'short';
+const REST = process.env['PHXSQL_CLIENTS'] === 'rest';
+/** Returns cases that both the short and the long form have. */
+const unlessRest = <T>(cases: readonly T[]): readonly T[] => (REST ? [] : cases);
 /** On a busy CI machine, even a short transaction can outlast the default drain. */
 const DRAIN = SHORT ? '[proxy]\ndrain_ms = 4000\n' : '';
 const CONFIG = `${DRAIN}[split]\nreads = "replicas"\n`;
@@ -27,7 +31,7 @@ const WRITABLE_PORTS = ['rw', 'split'] as const;
 const DUPLICATE_KEY = 1062;
 const READ_ONLY = 1290;
 
-const clients = CLIENTS.filter(({ compiled }) => !(SHORT && compiled)).map((client, index) => ({
+const clients = CLIENTS.filter(({ compiled }) => (compiled ? !SHORT : !REST)).map((client, index) => ({
   ...client,
   database: `client${index}`,
 }));
@@ -44,7 +48,7 @@ beforeAll(async () => {
   // Unlike Promise.all, this does not leave a starting cluster behind when an installation fails.
   const results = await Promise.allSettled([
     TestCluster.start({ config: CONFIG }).then((started) => (cluster = started)),
-    installWordPress().then((command) => (wordPress = command)),
+    REST ? null : installWordPress().then((command) => (wordPress = command)),
     ...clients.map(async (client) => {
       drivers.set(client, new Driver(await client.install(), { ...ACCOUNT, DB_NAME: client.database }));
     }),
@@ -173,7 +177,7 @@ describe('before the switchover', () => {
     await expectReadOnReplica(framework);
   });
 
-  it.each(['REQUIRED', 'DISABLED'])(
+  it.each(unlessRest(['REQUIRED', 'DISABLED']))(
     'a timeout of Connector/J ends only its own statement, with sslMode %s',
     async (mode) => {
       const [program = '', ...args] = [...(await java('Timeouts.java')), String(ports.split), mode];
@@ -185,7 +189,7 @@ describe('before the switchover', () => {
     },
   );
 
-  it.each(WRITABLE_PORTS)('WordPress installs itself and publishes a post on port %s', async (port) => {
+  it.each(unlessRest(WRITABLE_PORTS))('WordPress installs itself and publishes a post on port %s', async (port) => {
     expect(await runWordPress(port, port, 'install', 'Größer 🐬')).toEqual(wordPressSite(2, 'Größer 🐬'));
   });
 });
@@ -229,7 +233,7 @@ describe.skipIf(SHORT)('pt-kill through another node', () => {
   });
 });
 
-describe('accounts in the cluster', () => {
+describe.each(unlessRest(['accounts in the cluster']))('%s', () => {
   it('sessions with an old password do not lock their account, at a replica or anywhere else', async () => {
     const { rw, split } = await cluster.master();
     const policy = 'FAILED_LOGIN_ATTEMPTS 1 PASSWORD_LOCK_TIME 1';
@@ -285,7 +289,7 @@ describe('after a switchover', () => {
     await expectReadOnReplica(framework);
   });
 
-  it.each(WRITABLE_PORTS)('WordPress publishes on port %s, and shows the post on port ro', async (port) => {
+  it.each(unlessRest(WRITABLE_PORTS))('WordPress publishes on port %s, and shows the post on port ro', async (port) => {
     expect(await runWordPress(port, port, 'post', 'Later')).toEqual(wordPressSite(3, 'Later'));
     await cluster.converged();
     expect(await runWordPress('ro', port, 'read')).toEqual(wordPressSite(3, 'Later'));

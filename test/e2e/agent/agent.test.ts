@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { SECRET, TestNode } from './test-node.ts';
 
@@ -9,7 +9,7 @@ const uuidOf = (node: TestNode): string => readFileSync(node.paths.autoCnf, 'utf
 const executed = (node: TestNode): Promise<string> => node.one('SELECT @@GLOBAL.gtid_executed');
 
 /** Each test leaves the node as the master, open for writes. */
-describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and sync_master = %s', (syncMaster) => {
+function defineCases(syncMaster: boolean): void {
   let node: TestNode;
 
   /** Makes the log accept no more appends, so that commits wait. */
@@ -357,4 +357,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(node.store.lastReport?.reason).toContain('00000000-0000-0000-0000-0000000000ee:7');
     expect(node.store.lastReport?.servingReads).toBe(false);
   });
-});
+}
+
+describe('an agent with a real mysqld and sync_master = false', () => defineCases(false));
+describe('an agent with a real mysqld and sync_master = true', EXTRA, () => defineCases(true));

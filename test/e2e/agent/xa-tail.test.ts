@@ -1,11 +1,11 @@
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { TestNode } from './test-node.ts';
 
-describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master = %s', (syncMaster) => {
+function defineCases(syncMaster: boolean): void {
   let node: TestNode;
   beforeAll(async () => {
     node = await TestNode.start({ syncMaster });
@@ -121,4 +121,7 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
     expect(await node.one('SELECT GROUP_CONCAT(id) FROM xa.t')).toBe('2');
     await onDisk(1);
   });
-});
+}
+
+describe('XA transactions with sync_master = false', () => defineCases(false));
+describe('XA transactions with sync_master = true', EXTRA, () => defineCases(true));

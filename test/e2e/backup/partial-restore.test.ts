@@ -17,7 +17,7 @@ import { backUpPlainServer, executedBy, WITH_CLONE } from '../../support/fixture
 import { createConnection } from '../../support/mysql-client.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
-import { count, FULL } from '../../support/tier.ts';
+import { count, EXTRA } from '../../support/tier.ts';
 import { PARTIAL, randomCase, WHOLE } from './table-cases.ts';
 
 const FIRST_SEED = Number(process.env['PHXSQL_SCHEMA_SEED'] ?? 4);
@@ -122,10 +122,10 @@ test('Random tables equal those of the full restore, whether or not they need th
   expect(reasons).toContainEqual(expect.stringContaining('is DDL that may change'));
 });
 
-test.runIf(FULL).each(WHOLE)('The table in $schema needs the whole backup.', async (each, reason) => {
+test.each(WHOLE)('The table in $schema needs the whole backup.', EXTRA, async (each, reason) => {
   expect((await restoreAndCompare([each])).reason).toMatch(reason);
 });
 
-test.runIf(FULL)('A mistyped name does not cost the whole backup.', async () => {
+test('A mistyped name does not cost the whole backup.', EXTRA, async () => {
   expect((await restoreAndCompare([{ schema: 'ancestors', table: 'typo' }])).reason).toBeNull();
 });

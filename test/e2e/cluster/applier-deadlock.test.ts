@@ -13,7 +13,7 @@ import {
   withBacklog,
   withNode,
 } from '../../support/differential/copies.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { deadlocks, filling, GAP_CONFLICTS, writeGapConflicts } from '../../support/workloads/gap-conflicts.ts';
 
@@ -59,7 +59,7 @@ test('the status and the journal name a flush that waits for a long SELECT', asy
   expect(events).not.toContain('a secret');
 });
 
-test("a reader's lock and a long transaction do not restart the applier", async () => {
+async function expectNoRestartBeside(rows: number): Promise<void> {
   await run(`CREATE DATABASE waits; CREATE TABLE waits.t (${GAP_CONFLICTS.changed_ids.columns});
     INSERT INTO waits.t VALUES (1, 'a'), (2, 'c'), (3, 'e')`);
   await cluster.converged();
@@ -70,7 +70,7 @@ test("a reader's lock and a long transaction do not restart the applier", async 
   await reader.query('BEGIN; SELECT * FROM waits.t WHERE id = 3 FOR SHARE');
   // The second transaction waits for a gap of the first, and the third for its turn to commit.
   await run(`BEGIN; UPDATE waits.t SET id = -2 WHERE id = 2; DELETE FROM waits.t WHERE id = 3;
-    ${filling('waits.t', 100, FULL ? 200_000 : 1000)}; COMMIT`);
+    ${filling('waits.t', 100, rows)}; COMMIT`);
   const waitedFor = (ms: number) => async () => (await workersOf(id)).some(({ ageMs }) => ageMs > ms);
   await eventually('the applier waits for the reader', waitedFor(500));
   await run("INSERT INTO waits.t VALUES (4, 'd'); INSERT INTO waits.t VALUES (5, 'z')");
@@ -79,7 +79,11 @@ test("a reader's lock and a long transaction do not restart the applier", async 
   reader.destroy();
   await cluster.converged();
   expect(await threads()).toEqual(before);
-});
+  await run('DROP DATABASE waits');
+}
+
+test("a reader's lock and a long transaction do not restart the applier", () => expectNoRestartBeside(1000));
+test("a reader's lock and 200,000 rows do not restart the applier", EXTRA, () => expectNoRestartBeside(200_000));
 
 test('a replica gets through a backlog of deadlocks, and then has all its workers again', async () => {
   await run('CREATE DATABASE cycles');
@@ -96,7 +100,7 @@ test('a replica gets through a backlog of deadlocks, and then has all its worker
   expect(await rescuesOf(cluster)).toEqual([]);
 });
 
-test.runIf(FULL).each(Object.entries(GAP_CONFLICTS))('replicas and a restore apply %s', async (schema, workload) => {
+test.each(Object.entries(GAP_CONFLICTS))('replicas and a restore apply %s', EXTRA, async (schema, workload) => {
   using restore = await beginRestore(cluster);
   await run(`CREATE DATABASE ${schema}`);
   for (let round = 0; round < 4; round += 1) {
@@ -110,7 +114,7 @@ test.runIf(FULL).each(Object.entries(GAP_CONFLICTS))('replicas and a restore app
   expect(await rescuesOf(cluster)).toEqual([]);
 });
 
-test.runIf(FULL)('a restore gets through an archive of deadlocks', async () => {
+test('a restore gets through an archive of deadlocks', EXTRA, async () => {
   using restore = await beginRestore(cluster);
   await run(`CREATE DATABASE archived; ${deadlocks('archived.t', 10)}`);
   await restore.use(async (restored, output) => {

@@ -28,7 +28,7 @@ import {
   differencesOfRestore,
 } from '../../support/differential/copies.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
-import { FULL } from '../../support/tier.ts';
+import { extraIf } from '../../support/tier.ts';
 import { authorityOf, initStandby, untilItHas } from '../standby/site.ts';
 
 const canLogCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
@@ -57,8 +57,9 @@ describe.each([
   ['logged cascades', true],
 ])('with %s', (_, logsCascades) => {
   // Logged cascades are not the default, and each variant takes two minutes, so CI runs only the first.
-  test.runIf(!logsCascades || (FULL && canLogCascades))(
+  test.runIf(!logsCascades || canLogCascades)(
     "the replicas, a standby and a restore get the master's data without a re-clone",
+    extraIf(logsCascades),
     async () => {
       using home = mkdtempDisposableSync(join(tmpdir(), 'phx-repaired-'));
       // A replica that writes a binlog needs more help with OPTIMIZE_BESIDE_XA, so one variant has such replicas.

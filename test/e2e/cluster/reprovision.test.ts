@@ -9,7 +9,7 @@ import type { NodeState } from '../../../observe/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { diverge, donorsOf } from '../../support/faults/diverge.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
-import { count, FULL } from '../../support/tier.ts';
+import { count, EXTRA } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 
 /**
@@ -112,8 +112,9 @@ describe('a node with unusable data recovers by itself', () => {
     },
   );
 
-  test.runIf(FULL)(
+  test(
     'if the node of the donor dies during a clone and stays down, the clone restarts from another donor',
+    EXTRA,
     async () => {
       await lengthenClones();
       const node = await replica();
@@ -136,29 +137,26 @@ describe('a node with unusable data recovers by itself', () => {
     },
   );
 
-  test.runIf(FULL)(
-    'if the log passes its cap during a clone, the part that the clone will need is not purged',
-    async () => {
-      await lengthenClones();
-      const node = await replica();
-      const before = reasonsOf(node.id).length;
-      const { rw } = await cluster.master();
-      await cluster.sql(rw, 'CREATE TABLE data.meanwhile (id INT PRIMARY KEY, v LONGBLOB)');
-      await diverge(cluster, node, 2700);
-      await reason(node.id, /clones from node \d: [1-9]/);
-      // These run concurrently, because one after the other they may take longer than the clone.
-      const insert = (_: unknown, id: number) =>
-        cluster.sql(rw, 'INSERT INTO data.meanwhile VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
-      await Promise.all(Array.from({ length: 30 }, insert));
-      expect((await cluster.node(node.id)).reason, 'the clone is slower').toMatch(/clones from node/);
-      await equal();
-      expect(reasonsOf(node.id)).toHaveLength(before + 1);
-      expect(JSON.parse(reasonsOf(node.id).at(-1) as string)).toMatchObject({ attempts: 1 });
-      await cluster.sql(rw, 'DROP TABLE data.meanwhile');
-    },
-  );
+  test('if the log passes its cap during a clone, the part that the clone will need is not purged', EXTRA, async () => {
+    await lengthenClones();
+    const node = await replica();
+    const before = reasonsOf(node.id).length;
+    const { rw } = await cluster.master();
+    await cluster.sql(rw, 'CREATE TABLE data.meanwhile (id INT PRIMARY KEY, v LONGBLOB)');
+    await diverge(cluster, node, 2700);
+    await reason(node.id, /clones from node \d: [1-9]/);
+    // These run concurrently, because one after the other they may take longer than the clone.
+    const insert = (_: unknown, id: number) =>
+      cluster.sql(rw, 'INSERT INTO data.meanwhile VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
+    await Promise.all(Array.from({ length: 30 }, insert));
+    expect((await cluster.node(node.id)).reason, 'the clone is slower').toMatch(/clones from node/);
+    await equal();
+    expect(reasonsOf(node.id)).toHaveLength(before + 1);
+    expect(JSON.parse(reasonsOf(node.id).at(-1) as string)).toMatchObject({ attempts: 1 });
+    await cluster.sql(rw, 'DROP TABLE data.meanwhile');
+  });
 
-  test.runIf(FULL)('with recovery.diverged_data = "erase", no diverged data is kept', async () => {
+  test('with recovery.diverged_data = "erase", no diverged data is kept', EXTRA, async () => {
     const node = await replica();
     const before = { aside: setAside(node.id), times: reasonsOf(node.id).length };
     const file = join(cluster.nodeDir(node.id), 'node.toml');
@@ -179,8 +177,9 @@ describe('a node with unusable data recovers by itself', () => {
     await reload(was);
   });
 
-  test.runIf(FULL)(
+  test(
     'a node that is down until the log reaches its cap is left behind, and is re-cloned when it returns',
+    EXTRA,
     async () => {
       const node = await replica();
       const { rw } = await cluster.master();
@@ -237,7 +236,7 @@ describe('a node with unusable data recovers by itself', () => {
     },
   );
 
-  test.runIf(FULL)('a foreign replication channel disappears with the mysqld that had it', async () => {
+  test('a foreign replication channel disappears with the mysqld that had it', EXTRA, async () => {
     const node = await replica();
     const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeState;
     await cluster.adminQuery(
@@ -255,8 +254,9 @@ describe('a node with unusable data recovers by itself', () => {
     expect((await cluster.node(node.id)).pids.mysqld).not.toBe(node.pids.mysqld);
   });
 
-  test.runIf(FULL)(
+  test(
     'a clone from a master whose commits wait for a majority is abandoned and made later (docs/SCHEDULES.md 26)',
+    EXTRA,
     async () => {
       const node = await replica();
       const { nodes, master } = await cluster.status();
@@ -287,7 +287,7 @@ describe('a node with unusable data recovers by itself', () => {
     },
   );
 
-  test.runIf(FULL)('a node without a healthy donor keeps its data and serves no reads', async () => {
+  test('a node without a healthy donor keeps its data and serves no reads', EXTRA, async () => {
     const node = await replica();
     const before = statSync(join(cluster.nodeDir(node.id), 'mysql')).ino;
     const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);
@@ -312,8 +312,9 @@ describe('a node with unusable data recovers by itself', () => {
     expect(setAside(node.id).filter((name) => !earlier.includes(name))).toHaveLength(1);
   });
 
-  test.runIf(FULL)(
+  test(
     'a node that loses its data and its store after the log was purged becomes a voter with equal data again',
+    EXTRA,
     async () => {
       await lengthenClones();
       const node = await replica();

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { MergedEntry } from '../../../observe/journal/merge.ts';
 import { TestCluster } from '../../support/cluster.ts';
-import { count, FULL } from '../../support/tier.ts';
+import { count, EXTRA } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
 const LAST_RECORD = '(SELECT * FROM mysql.phxsql_event_scheduler ORDER BY id DESC LIMIT 1) AS last';
@@ -111,7 +111,7 @@ test('they run on the master if the switchover is undone', async () => {
   await expectOnceOrNamed('undone', dueTimes, await slowSwitchover('undone', true));
 });
 
-test.runIf(FULL)('a switchover may come while the last one is still enabling the events', async () => {
+test('a switchover may come while the last one is still enabling the events', EXTRA, async () => {
   const dueTimes = await createEvents('twice');
   for (let i = 0; i < 2; i += 1) await eventually('a switchover', () => cluster.cli(['switchover']));
   await expectOnceOrNamed('twice', dueTimes, now());

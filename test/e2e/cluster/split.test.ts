@@ -7,7 +7,7 @@ import { withMysql2 } from '../../../examples/mysql2.ts';
 import { type Ports, withSequelize } from '../../../examples/sequelize.ts';
 import { withTypeOrm } from '../../../examples/typeorm.ts';
 import { type HostPort, runToEnd, TestCluster } from '../../support/cluster.ts';
-import { count, FULL } from '../../support/tier.ts';
+import { count, EXTRA } from '../../support/tier.ts';
 import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 
 const run = promisify(execFile);
@@ -74,7 +74,7 @@ describe('the statement-aware port of a cluster', () => {
     for (const atReplicas of await Promise.all(writers)) expect(atReplicas).toBeGreaterThan(0);
   });
 
-  describe.runIf(FULL)('in full', () => {
+  describe('in full', EXTRA, () => {
     it('a replica whose applier is stalled does not serve the read', async () => {
       const { master } = await cluster.healthy();
       const local = (await cluster.replicas())[0]!.id;

@@ -7,7 +7,7 @@ import { requestSwitchover, type SwitchoverResult } from '../../../observe/statu
 import { StatusCollector } from '../../../observe/status/status-collector.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { TEST_ROOT_PASSWORD } from '../../support/evidence/node-logs.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA, FINAL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';
 import { longestGap, Writers } from '../../support/workloads/writers.ts';
@@ -61,7 +61,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(shown).toMatchObject({ epoch: after.epoch, from: result.from, to: result.to });
   });
 
-  test.runIf(FULL)('works to a named node, and the closed sessions get no error but a lost connection', async () => {
+  test('works to a named node, and the closed sessions get no error but a lost connection', EXTRA, async () => {
     const before = await cluster.healthy();
     const to = before.nodes.find(({ id }) => id !== before.master)!.id;
     const seen = writers.errors.length;
@@ -97,7 +97,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     for (const other of others) await expect(other.query('SELECT 1')).rejects.toThrow(LOST);
   });
 
-  test.runIf(FULL)('is refused if the mysqld of the successor has just frozen', async () => {
+  test('is refused if the mysqld of the successor has just frozen', EXTRA, async () => {
     const { nodes, master, epoch } = await cluster.healthy();
     const { id, pids } = nodes.find((node) => node.id !== master)!;
     const source = statusSourceOf(cluster.dir, existingCluster(cluster.dir));
@@ -121,7 +121,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(result.reason).toMatch(/master already/);
   });
 
-  test.runIf(FULL)('is refused while the successor lags, and closes no session', async () => {
+  test('is refused while the successor lags, and closes no session', EXTRA, async () => {
     const before = await cluster.healthy();
     const replica = before.nodes.find(({ id }) => id !== before.master)!.id;
     const seen = writers.errors.length;
@@ -202,7 +202,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     await writers.firstAckAfter(Date.now(), 10_000);
   });
 
-  test('no acknowledged commit is lost and all three nodes are equal', async () => {
+  test('no acknowledged commit is lost and all three nodes are equal', FINAL, async () => {
     await writers.stop();
     await cluster.converged();
     for (const { id } of (await cluster.status()).nodes)
@@ -216,7 +216,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
  */
 const LOST = /closed|ECONNRESET|EPIPE|Server shutdown in progress|read-write session is over|no longer|lost/i;
 
-test.runIf(FULL)('all nodes are restarted one after the other under load, the master after a switchover', async () => {
+test('all nodes are restarted one after the other under load, the master after a switchover', EXTRA, async () => {
   await using cluster = await TestCluster.start();
   const before = await cluster.converged();
   const writers = await Writers.start(

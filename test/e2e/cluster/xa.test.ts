@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { ClusterStatus, NodeState } from '../../../observe/status/status.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA, extraIf } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
 const FILLED_IN = 'closed holes in gtid_executed';
@@ -114,9 +114,8 @@ describe('XA transactions that are prepared when the master changes', () => {
     ["the master's mysqld", 'ROLLBACK', true],
     ["every process of the master's node", 'ROLLBACK', false],
   ] as const;
-  test.each(FULL ? failovers : [failovers[1]])(
-    'kill -9 of %s, then XA %s (compressed: %s)',
-    async (what, how, compressed) => {
+  for (const [i, [what, how, compressed]] of failovers.entries()) {
+    test(`kill -9 of ${what}, then XA ${how} (compressed: ${compressed})`, extraIf(i !== 1), async () => {
       const { xid, id } = await prepare({ compressed });
       const before = await cluster.status();
       const master = before.master as number;
@@ -136,25 +135,22 @@ describe('XA transactions that are prepared when the master changes', () => {
       await resolve(how, xid);
       await expectOnAll(id, how === 'COMMIT');
       expect(setAside()).toEqual([]);
-    },
-  );
+    });
+  }
 
-  test.runIf(FULL)(
-    'at a switchover the successor restarts its mysqld before the master closes its sessions',
-    async () => {
-      const { xid, id } = await prepare();
-      const [replica] = await cluster.replicas();
-      const to = (replica as { id: number }).id;
-      await cluster.cli(['switchover', String(to), '--timeout', '60']);
-      expect((await cluster.master()).id).toBe(to);
-      expect(log(to)).toMatch(/log_replica_updates=ON before it takes over/);
-      await resolve('COMMIT', xid);
-      await expectOnAll(id, true);
-      expect(setAside()).toEqual([]);
-    },
-  );
+  test('at a switchover the successor restarts its mysqld before the master closes its sessions', EXTRA, async () => {
+    const { xid, id } = await prepare();
+    const [replica] = await cluster.replicas();
+    const to = (replica as { id: number }).id;
+    await cluster.cli(['switchover', String(to), '--timeout', '60']);
+    expect((await cluster.master()).id).toBe(to);
+    expect(log(to)).toMatch(/log_replica_updates=ON before it takes over/);
+    await resolve('COMMIT', xid);
+    await expectOnAll(id, true);
+    expect(setAside()).toEqual([]);
+  });
 
-  test.runIf(FULL)('the successor keeps its restarted mysqld when the master is silent for a moment', async () => {
+  test('the successor keeps its restarted mysqld when the master is silent for a moment', EXTRA, async () => {
     const { xid, id } = await prepare();
     const { rw, pids } = await cluster.healthyMaster();
     const before = (await cluster.replicas())[0]!;
@@ -178,21 +174,19 @@ describe('XA transactions that are prepared when the master changes', () => {
     await expectOnAll(id, true);
   });
 
-  test.runIf(FULL)(
-    'without a prepared transaction, no mysqld restarts and the next master keeps its settings',
-    async () => {
-      const before = await cluster.converged();
-      const master = before.master as number;
-      await cluster.killMysqld(master);
-      const next = await newMaster(before.epoch);
-      const was = before.nodes.find(({ id }) => id === next);
-      expect((await cluster.node(next)).pids.mysqld === was?.pids.mysqld || next === master).toBe(true);
-      await cluster.converged();
-    },
-  );
+  test('without a prepared transaction, no mysqld restarts and the next master keeps its settings', EXTRA, async () => {
+    const before = await cluster.converged();
+    const master = before.master as number;
+    await cluster.killMysqld(master);
+    const next = await newMaster(before.epoch);
+    const was = before.nodes.find(({ id }) => id === next);
+    expect((await cluster.node(next)).pids.mysqld === was?.pids.mysqld || next === master).toBe(true);
+    await cluster.converged();
+  });
 
-  test.runIf(FULL)(
+  test(
     'status names an abandoned XA transaction and the statements that end it, until one of them is run',
+    EXTRA,
     async () => {
       const { id } = await prepare();
       const named =
@@ -210,28 +204,26 @@ describe('XA transactions that are prepared when the master changes', () => {
     },
   );
 
-  test.runIf(FULL)(
-    'an XA PREPARE whose format id no replica can apply fails, and the cluster keeps serving',
-    async () => {
-      const before = await cluster.converged();
-      const client = await cluster.connect((await cluster.master()).rw);
-      client.on('error', () => {});
-      const xid = `'${'g'.repeat(64)}','${'b'.repeat(64)}',10000000000`;
-      await client.query(`XA START ${xid}`);
-      await client.query("INSERT INTO xa.t VALUES (5000, 'nobody can follow')");
-      await client.query(`XA END ${xid}`);
-      await expect(client.query(`XA PREPARE ${xid}`)).rejects.toThrow();
-      client.destroy();
-      await eventually('another epoch', async () => (await cluster.status()).epoch > before.epoch);
-      await cluster.sql((await cluster.master()).rw, "INSERT INTO xa.t VALUES (5001, 'goes on')");
-      await cluster.converged();
-      expect(new Set(await cluster.checksums('xa')).size).toBe(1);
-      expect(await cluster.adminQuery(1, 'SELECT id FROM xa.t WHERE id >= 5000')).toEqual([{ id: 5001 }]);
-    },
-  );
+  test('an XA PREPARE whose format id no replica can apply fails, and the cluster keeps serving', EXTRA, async () => {
+    const before = await cluster.converged();
+    const client = await cluster.connect((await cluster.master()).rw);
+    client.on('error', () => {});
+    const xid = `'${'g'.repeat(64)}','${'b'.repeat(64)}',10000000000`;
+    await client.query(`XA START ${xid}`);
+    await client.query("INSERT INTO xa.t VALUES (5000, 'nobody can follow')");
+    await client.query(`XA END ${xid}`);
+    await expect(client.query(`XA PREPARE ${xid}`)).rejects.toThrow();
+    client.destroy();
+    await eventually('another epoch', async () => (await cluster.status()).epoch > before.epoch);
+    await cluster.sql((await cluster.master()).rw, "INSERT INTO xa.t VALUES (5001, 'goes on')");
+    await cluster.converged();
+    expect(new Set(await cluster.checksums('xa')).size).toBe(1);
+    expect(await cluster.adminQuery(1, 'SELECT id FROM xa.t WHERE id >= 5000')).toEqual([{ id: 5001 }]);
+  });
 
-  test.runIf(FULL)(
+  test(
     'an XA transaction that is prepared on a replica without writes is not logged, and a restart rolls it back',
+    EXTRA,
     async () => {
       const [replica] = await cluster.replicas();
       const { mysql, id, pids } = replica as NodeState;
@@ -282,7 +274,7 @@ describe('XA transactions that are prepared when the master changes', () => {
    * A mysqld that does not log what it replicates keeps the GTIDs of XA PREPAREs only in memory. After a kill it lacks
    * those of all XA transactions since its last start (agent/recovery/prefix-holes.ts).
    */
-  describe.runIf(FULL)('once XA transactions were used', () => {
+  describe('once XA transactions were used', EXTRA, () => {
     /** Of XA transactions in the log half are committed, the other half rolled back; the last two stay prepared. */
     async function used(): Promise<Readonly<{ before: ClusterStatus; master: number; replicas: readonly number[] }>> {
       await useXa(60);
@@ -366,8 +358,9 @@ describe('XA transactions that are prepared when the master changes', () => {
  * Here the log begins after XA transactions whose PREPAREs mysqld keeps only in memory. A young cluster never gets
  * there.
  */
-test.runIf(FULL)(
+test(
   'after they were resolved under two masters and purged from the log, no node is re-cloned and a master is elected',
+  EXTRA,
   async () => {
     await using cluster = await TestCluster.start({ config: '[log]\nkeep_gib = 0.001\ncap_gib = 0.02' });
     const useXa = async (name: string): Promise<void> => {

@@ -25,7 +25,7 @@ import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 
 /** Longer than the lease and the takeover together. */
@@ -87,7 +87,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       throw new Error(`${state}: ${reason}`);
     });
 
-  test.runIf(FULL)('20: a replica attaches again soon after its binlogsvr died', async () => {
+  test('20: a replica attaches again soon after its binlogsvr died', EXTRA, async () => {
     const [, slave] = await masterAndReplica();
     kill(slave.pids.binlogsvr);
     const id = await write();
@@ -113,7 +113,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     expect((await cluster.status()).epoch).toBe(before.epoch);
   });
 
-  test.runIf(FULL)('27: FLUSH TABLES WITH READ LOCK on the master holds writes up, and nobody takes over', async () => {
+  test('27: FLUSH TABLES WITH READ LOCK on the master holds writes up, and nobody takes over', EXTRA, async () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     const backup = await cluster.admin(master.id);
@@ -220,7 +220,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     expect(await cluster.adminQuery(old.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test.runIf(FULL)('when another process holds a port, status says so and the data stays as it is', async () => {
+  test('when another process holds a port, status says so and the data stays as it is', EXTRA, async () => {
     const [, slave] = await masterAndReplica();
     const agentLog = join(cluster.nodeDir(slave.id), 'log', 'agent.log');
     const before = readFileSync(agentLog, 'utf8').length;
@@ -272,8 +272,9 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     await eventually('the alarm', async () => (await cluster.status()).warnings.join().includes(alarm));
   });
 
-  test.runIf(FULL)(
+  test(
     'RESET BINARY LOGS AND GTIDS on a replica that dies before its agent notices is found at the next start',
+    EXTRA,
     async () => {
       const [, slave] = await masterAndReplica();
       kill(slave.pids.agent, 'SIGSTOP');
@@ -415,8 +416,9 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     }
   });
 
-  test.runIf(FULL)(
+  test(
     'a data directory that was replaced by a foreign one is set aside, and the node is re-cloned',
+    EXTRA,
     async () => {
       const home = mkdtempSync(join(tmpdir(), 'phx-e2e-foreign-'));
       const foreign = await PlainServer.make(home);
@@ -446,8 +448,9 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     },
   );
 
-  test.runIf(FULL)(
+  test(
     'a data directory with a damaged ibdata1, on which mysqld does not start, is set aside and the node is re-cloned',
+    EXTRA,
     async () => {
       const [, slave] = await masterAndReplica();
       const data = join(cluster.nodeDir(slave.id), 'mysql');
@@ -462,7 +465,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     },
   );
 
-  test.runIf(FULL)('21: a node without a majority serves reads but no writes', async () => {
+  test('21: a node without a majority serves reads but no writes', EXTRA, async () => {
     const rows = await write();
     const [, slave] = await masterAndReplica();
     await cluster.cli(['cluster', 'stop']);
@@ -492,7 +495,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
   }
 });
 
-describe.runIf(FULL)('a cluster with sync_master', () => {
+describe('a cluster with sync_master', EXTRA, () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({ config: '[replication]\nsync_master = true\n' });

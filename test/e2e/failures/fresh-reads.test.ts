@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import type { NodeState } from '../../../observe/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { FRESH_TABLE, FreshReads } from '../../support/workloads/fresh-reads.ts';
 
 type Pids = (pids: NodeState['pids']) => readonly (number | null)[];
@@ -48,8 +48,9 @@ describe.each(['lease', 'quorum'] as const)('fresh_reads = %s', (mode) => {
     });
   }
 
-  test.runIf(FULL)(
+  test(
     'no stale read is served when the whole node freezes and its mysqld resumes before its proxies',
+    EXTRA,
     async () => {
       await freeze(all, [({ mysqld }) => [mysqld], ({ proxy }) => proxy]);
     },

@@ -12,12 +12,13 @@ import {
   powerCutUnavailable,
 } from '../../support/power-cut/disk.ts';
 import { RunLog } from '../../support/run-log.ts';
-import { count, FULL, requireInCi } from '../../support/tier.ts';
+import { count, EXTRA, extraIf, FINAL, requireInCi } from '../../support/tier.ts';
 import { Bank } from '../../support/workloads/bank.ts';
 
 const CUTS_OF_ONE = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 0));
 const CUTS_OF_ALL = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 2));
 const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? count(Date.now() % 1_000_000, 1));
+const CAN_CUT = requireInCi(powerCutUnavailable);
 const SERVED_MS_MAX = 60_000;
 /** A cut may tear a page that InnoDB cannot restore (docs/LIMITS.md). That node then needs room and time for a clone. */
 const FREE_MIB = 600;
@@ -36,9 +37,9 @@ const KEPT: readonly (readonly [string, Omit<PowerCut, 'seed'>])[] = [
  * rest, they keep in turn the binlog, some pages or nothing. Replicas run with the agent's settings: they have no
  * binlog of their own, and flush the redo log once a second. The disks are so full that binlogs are purged at once.
  */
-describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [false])(
-  'power cuts under a bank-transfer load, sync_master = %s',
-  (syncMaster) => {
+for (const syncMaster of [false, true]) {
+  const name = `power cuts under a bank-transfer load, sync_master = ${syncMaster}`;
+  describe.runIf(CAN_CUT)(name, extraIf(syncMaster), () => {
     const log = new RunLog('power cuts', SEED);
     const taken = { lost: 0, torn: 0, names: 0 };
     let disk: PowerCutDisk;
@@ -142,7 +143,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
       });
     }
 
-    test.runIf(FULL && !syncMaster)('power cut of all machines that tears page 5 of ibdata1 on one', async () => {
+    test.runIf(!syncMaster)('power cut of all machines that tears page 5 of ibdata1 on one', EXTRA, async () => {
       const work = async (): Promise<void> => {
         const { id } = await cluster.master();
         for (const report of await cutAllPower(cluster, disk, { mercy: 'none', seed: SEED })) note(report);
@@ -171,7 +172,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
       await log.step('cut after a purge', work, said);
     });
 
-    test('nothing acknowledged is lost, all nodes are equal, and the disks did lose something', async () => {
+    test('nothing acknowledged is lost, all nodes are equal, and the disks did lose something', FINAL, async () => {
       await bank.stop();
       await log.step('the end', async () => {
         const { nodes } = await cluster.converged();
@@ -191,5 +192,5 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
       );
       expect(taken.lost).toBeGreaterThan(CUTS_OF_ONE + CUTS_OF_ALL);
     });
-  },
-);
+  });
+}

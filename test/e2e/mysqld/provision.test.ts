@@ -8,7 +8,7 @@ import { runCommand } from '../../../base/system/run-command.ts';
 import { provisionFromApt } from '../../../config/install/apt-mysql.ts';
 import { findMysqld } from '../../../config/install/mysql-provision.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
 /** A mirror is known to be available only if the server under test was downloaded. */
@@ -83,8 +83,9 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
     ).toEqual([]);
   });
 
-  test.skipIf(!FULL || !existsSync(OLD_KEY))(
+  test.runIf(existsSync(OLD_KEY))(
     'newer keys are fetched through older ones; a run killed during the download is resumed',
+    EXTRA,
     async () => {
       const resumed = join(dir, 'resumed');
       const archives = join(resumed, 'download', 'cache', 'archives');
@@ -112,7 +113,7 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
     },
   );
 
-  test.skipIf(!FULL || process.getuid?.() !== 0)('a user other than root can download and unpack MySQL', async () => {
+  test.runIf(process.getuid?.() === 0)('a user other than root can download and unpack MySQL', EXTRA, async () => {
     const home = join(dir, 'home');
     chmodSync(dir, 0o755);
     mkdirSync(home, { mode: 0o777 });

@@ -10,7 +10,7 @@ import { fixedSettingFaults } from '../../../config/mysqld/fixed-settings.ts';
 import { unsafeSettings } from '../../../config/mysqld/unsafe-settings.ts';
 import { validateWithMysqld } from '../../../config/mysqld/validate.ts';
 import { initialiseDatadir } from '../../../mysqld/host/offline/datadir.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 
 let install: MysqlInstall;
 beforeAll(async () => {
@@ -126,7 +126,7 @@ test.each([
   expect(accepted).toBeGreaterThan(0);
 });
 
-test.runIf(FULL)('the data files tell which fixed settings they were created with', async () => {
+test('the data files tell which fixed settings they were created with', EXTRA, async () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-fixed-'));
   const datadir = join(dir.path, 'mysql');
   const settings = { lower_case_table_names: 1, innodb_page_size: '8K' };

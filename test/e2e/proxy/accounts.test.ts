@@ -21,7 +21,7 @@ import { encryptForServer } from '../../../proxy/split/connections/server-connec
 import { PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
-import { count, FULL } from '../../support/tier.ts';
+import { count, EXTRA } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { RawSession } from './raw-session.ts';
@@ -427,7 +427,7 @@ describe('the packets that end a login', () => {
     expect(await who(await login)).toBe('slave');
   });
 
-  it.runIf(FULL)('COM_CHANGE_USER fails with an error in sequence', async () => {
+  it('COM_CHANGE_USER fails with an error in sequence', EXTRA, async () => {
     await using proxy = await startProxy();
     const warnings: unknown[] = [];
     const change = async (options: ConnectionOptions, before = (): void => {}): Promise<unknown> => {

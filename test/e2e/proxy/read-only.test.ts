@@ -17,7 +17,7 @@ import { callersFunctionStatements } from '../../../mysqld/accounts/callers-func
 import { DEFAULT_READER_SETTINGS, DEFAULT_SPLIT_SETTINGS, PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
 import { createConnection } from '../../support/mysql-client.ts';
 import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { leaseFor, TestWorker } from '../../unit/proxy/fakes.ts';
 import { account, TwoServers, who } from './two-servers.ts';
@@ -405,7 +405,7 @@ describe('the read-only port on a replica', () => {
   });
 });
 
-describe.runIf(FULL)('the read-only port without a healthy replica', () => {
+describe('the read-only port without a healthy replica', EXTRA, () => {
   it('serves what readers send from the master', async () => {
     const connection = await dial(await start(), { ssl: { rejectUnauthorized: false } });
     for (const sql of [

@@ -5,7 +5,7 @@ import { u32le } from '../../../mysql/lenenc.ts';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { encodeQueryFor, encodeStatementCommand } from '../../../mysql/protocol/statement.ts';
-import { count, FULL } from '../../support/tier.ts';
+import { count, EXTRA, extraIf } from '../../support/tier.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { PacketClient } from './packet-client.ts';
 import { RawSession } from './raw-session.ts';
@@ -168,9 +168,9 @@ function stepFrom(random: (below: number) => number, noisy: boolean): Step {
   };
 }
 
-describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
-  'the packets of the statement-aware port, with session_track_gtids %s',
-  (gtids) => {
+for (const gtids of ['OFF', 'OWN_GTID']) {
+  const name = `the packets of the statement-aware port, with session_track_gtids ${gtids}`;
+  describe(name, extraIf(gtids !== 'OFF'), () => {
     let servers: TwoServers;
     let proxy: TestWorker;
 
@@ -245,7 +245,7 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
       });
     });
 
-    it.runIf(FULL).each([0, CAPABILITY.DEPRECATE_EOF])('keep ROW_COUNT() and FOUND_ROWS(), flags %i', async (flags) => {
+    it.each([0, CAPABILITY.DEPRECATE_EOF])('keep ROW_COUNT() and FOUND_ROWS(), flags %i', EXTRA, async (flags) => {
       const before = ['SELECT v + 1 FROM n', 'SELECT v FROM n FOR UPDATE', 'SELECT nothing FROM n', 'SHOW TABLES'];
       const record = async (port: number): Promise<string[]> => {
         using session = await RawSession.open(port, user, flags);
@@ -302,8 +302,9 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
       expect(Number(row?.n)).toBeGreaterThan(seeds.length);
     });
 
-    it.runIf(FULL).each([20 * MIB + 5000, 30 * MIB, 70 * MIB])(
+    it.each([20 * MIB + 5000, 30 * MIB, 70 * MIB])(
       'give error 1153 for a statement of %i bytes every time, and then close',
+      EXTRA,
       async (bytes) => {
         const statement = encodeQueryFor(`DO '${'x'.repeat(bytes)}'`, false);
         for (let i = 0; i < 4; i += 1) {
@@ -316,7 +317,7 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
       },
     );
 
-    it.runIf(FULL)('give error 1153 below 1 MiB too, also for a read on the replica', async () => {
+    it('give error 1153 below 1 MiB too, also for a read on the replica', EXTRA, async () => {
       await servers.both('SET GLOBAL max_allowed_packet = 102400');
       try {
         for (const verb of ['DO', 'SELECT']) {
@@ -329,5 +330,5 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
         await servers.both(`SET GLOBAL max_allowed_packet = ${20 * MIB}`);
       }
     });
-  },
-);
+  });
+}

@@ -8,7 +8,7 @@ import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { MemoryLog } from '../../support/fakes/memory-log.ts';
 import { startTestMysqld, TEST_SYNC_PASSWORD } from '../../support/mysqld.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 
 const CASES: [string, string, string[]][] = [
@@ -70,8 +70,9 @@ test.each(CASES)('a commit that waits during a shutdown without sync is %s %s', 
   expect(await outcome).toBe(expected);
 });
 
-test.runIf(FULL).each(CASES)(
+test.each(CASES)(
   'a commit that waits during a shutdown without a majority is %s %s',
+  EXTRA,
   async (expected, _, overrides) => {
     const { mysqld, log, waitingInsert } = await startMaster(overrides);
     log.gate = new Promise(() => {});

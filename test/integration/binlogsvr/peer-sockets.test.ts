@@ -19,7 +19,7 @@ import { adminRequest, nodeRequest } from '../../../config/pki/certificates.ts';
 import { bearerOf } from '../../../proto/rpc-channel.ts';
 import { inHistory, RELEASE, SECOND_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
-import { FULL } from '../../support/tier.ts';
+import { EXTRA } from '../../support/tier.ts';
 
 const CLUSTER = 'sockets';
 const NO_TLS = { clusterSecret: 'a secret', tls: null };
@@ -111,8 +111,9 @@ describe.each([
     },
   );
 
-  test.runIf(FULL && inHistory(RELEASE))(
+  test.runIf(inHistory(RELEASE))(
     'Version 0.5.0 is told of a wrong secret, and connects with the right one.',
+    EXTRA,
     async () => {
       const build = await buildOf(RELEASE);
       await start(1, await securityOf(1));

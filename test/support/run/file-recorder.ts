@@ -22,10 +22,13 @@ function failuresOf(module: TestModule): readonly string[] {
 export class FileRecorder implements Reporter {
   readonly #record: string;
   readonly #stage: string;
+  readonly #tag: string | undefined;
   readonly #results: FileResult[] = [];
   #isCancelled = false;
 
-  constructor(record: string, stage: string) {
+  /** If the stage is only for the tests that have `tag`, the others do not count as skipped. */
+  constructor(record: string, stage: string, tag?: string) {
+    this.#tag = tag;
     this.#record = record;
     this.#stage = stage;
   }
@@ -41,12 +44,13 @@ export class FileRecorder implements Reporter {
     if (this.#isCancelled) return;
     const { duration, collectDuration, setupDuration } = module.diagnostic();
     const tests = [...module.children.allTests()];
+    const wanted = tests.filter(({ tags }) => this.#tag === undefined || tags.includes(this.#tag));
     const testsMs = tests.reduce((sum, test) => sum + (test.diagnostic()?.duration ?? 0), 0);
     const result = {
       stage: this.#stage,
       file: module.relativeModuleId,
       passed: module.state() === 'passed' || module.state() === 'skipped',
-      skipped: tests.filter((test) => test.result().state === 'skipped').length,
+      skipped: wanted.filter((test) => test.result().state === 'skipped').length,
       wallMs: Math.round(setupDuration + collectDuration + duration),
       processorMs: Math.round(module.meta().processorMs ?? 0),
       hooksMs: Math.round(Math.max(0, duration - testsMs)),

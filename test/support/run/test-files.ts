@@ -9,6 +9,7 @@ export const filesOf = (patterns: readonly string[]): Set<string> => new Set(glo
 
 export const PARTS = ['test/*.test.ts', 'test/{unit,script,sim}/**/*.test.ts'];
 export const END_TO_END = ['test/{e2e,integration}/**/*.test.ts'];
+export const CLIENTS = ['test/clients/*.test.ts'];
 
 /** The end-to-end and integration tests of `npm test`. They need no program but mysqld. */
 const BASICS = [
@@ -116,8 +117,11 @@ export const LONGEST: readonly string[] = [
 const HAVE_A_STAGE = ['test/e2e/docker/**', 'test/e2e/package/packed.full.test.ts', 'test/integration/deploy/chart.*'];
 
 const isOnlyInFull = (file: string): boolean => file.endsWith('.full.test.ts');
-const hasFullCases = (file: string): boolean =>
-  /^import \{[^}]*\bFULL\b[^}]*\} from '.*\/tier\.ts'/m.test(readFileSync(join(ROOT, file), 'utf8'));
+const importsFromTier = (file: string, names: string): boolean =>
+  new RegExp(`^import \\{[^}]*\\b(${names})\\b[^}]*\\} from '.*/tier\\.ts'`, 'm').test(
+    readFileSync(join(ROOT, file), 'utf8'),
+  );
+const runsWhole = (file: string): boolean => isOnlyInFull(file) || importsFromTier(file, 'FULL');
 
 /**
  * Returns the files of a tier:
@@ -126,7 +130,8 @@ const hasFullCases = (file: string): boolean =>
  *   ci      `npm run test:ci`: all others, except those named *.full.test.ts
  *   (none)  both of these, so that `npx vitest run FILE` finds any such file
  *   full    every file and every case
- *   rest    `.ci/run full`: the files of the full tier that have cases which CI does not run
+ *   rest    `.ci/run full`: the files named *.full.test.ts, and those whose ordinary cases do more in the full tier
+ *   extra   `.ci/run full`: the other files that have cases which CI does not run, and only those cases
  *
  * So a new end-to-end file runs in CI and not in `npm test`, unless it is added to BASICS.
  */
@@ -134,8 +139,8 @@ export function filesOfTier(tier: string | undefined): Set<string> {
   const all = filesOf([...PARTS, ...END_TO_END]);
   const having = (holds: (file: string) => boolean): Set<string> => new Set([...all].filter(holds));
   if (tier === 'full') return all;
-  if (tier === 'rest')
-    return having((file) => isOnlyInFull(file) || hasFullCases(file)).difference(filesOf(HAVE_A_STAGE));
+  if (tier === 'rest') return having(runsWhole).difference(filesOf(HAVE_A_STAGE));
+  if (tier === 'extra') return having((file) => !runsWhole(file) && importsFromTier(file, 'EXTRA|extraIf'));
   const usual = having((file) => !isOnlyInFull(file));
   const quick = filesOf(PARTS)
     .difference(filesOf([...SLOW_PARTS, ...NEED_TOOLS]))

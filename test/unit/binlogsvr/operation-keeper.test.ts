@@ -11,6 +11,7 @@ import { OperationTurn, type TurnPort } from '../../../observe/status/operation-
 import type { Reply } from '../../../observe/status/reply.ts';
 import { fromServiceError } from '../../../proto/rpc-errors.ts';
 import { DOWN, nodes, up } from '../../support/fakes/status-replies.ts';
+import { FULL } from '../../support/tier.ts';
 import { World } from './log-world.ts';
 
 const STEP_MS = 50;
@@ -289,7 +290,7 @@ describe('commands that run side by side under faults', () => {
   const resumed = (steps: readonly string[]): readonly string[] =>
     steps.filter((name, i) => name !== steps[i - 1] && steps.indexOf(name) < i);
 
-  const seeds = Array.from({ length: process.env.PHXSQL_TIER === 'full' ? 100 : 8 }, (_, i) => i + 1);
+  const seeds = Array.from({ length: FULL ? 100 : 8 }, (_, i) => i + 1);
 
   it.each(seeds)('never mix their steps, with seed %i', async (seed) => {
     const steps = await stepsOf(seed);

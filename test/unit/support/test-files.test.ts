@@ -13,17 +13,22 @@ it('each file runs in `npm test`, in CI or in `.ci/run full`, or a stage names i
   expect(others.filter((file) => !stages.some(([, path]) => file.startsWith(path as string)))).toEqual([]);
 });
 
-it('`.ci/run full` repeats an ordinary file only if it has more cases there', () => {
-  expect(filesOfTier('rest')).toContain('test/e2e/cluster/xa.test.ts');
-  expect(filesOfTier('rest')).not.toContain('test/e2e/failures/failover.test.ts');
+it('`.ci/run full` repeats an ordinary file only if its cases do more there, and otherwise runs its extra cases', () => {
+  const tiersOf = (file: string) =>
+    ['rest', 'extra'].filter((tier) => filesOfTier(tier).has(`test/e2e/${file}.test.ts`));
+  expect(['standby/way-back', 'cluster/xa', 'failures/failover'].map(tiersOf)).toEqual([['rest'], ['extra'], []]);
 });
 
 it('no helper asks for the tier, because `.ci/run full` would not notice the cases that it adds', () => {
   const helpers = [...filesOf(['test/**/*.ts']).difference(filesOf(['test/**/*.test.ts', 'test/support/run/*']))];
-  expect(helpers.filter((file) => /^import \{[^}]*\bFULL\b.*tier\.ts/m.test(readFileSync(file, 'utf8')))).toEqual([]);
+  expect(
+    helpers.filter((file) => /^import \{[^}]*\b(FULL|EXTRA|extraIf)\b.*tier\.ts/m.test(readFileSync(file, 'utf8'))),
+  ).toEqual([]);
 });
 
-it.each([...Object.keys(ALONE), ...ON_DISK, ...LONGEST])('%s names a file', (pattern) => {
+const OF_KEYS = [...Object.entries(PROJECT.alsoUses).flat(2), ...PROJECT.programs].filter((each) => each !== '**');
+
+it.each([...Object.keys(ALONE), ...ON_DISK, ...LONGEST, ...OF_KEYS])('%s names a file', (pattern) => {
   expect(filesOf([pattern]).size).toBeGreaterThan(0);
 });
 

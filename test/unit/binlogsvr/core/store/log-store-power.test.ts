@@ -8,7 +8,7 @@ import { instanceId } from '../../../../../base/brands.ts';
 import { SegmentLogStore } from '../../../../../binlogsvr/core/store/log-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
 import type { Mercy } from '../../../../support/power-cut/losses.ts';
-import { FULL, requireInCi } from '../../../../support/tier.ts';
+import { EXTRA, extraIf, requireInCi } from '../../../../support/tier.ts';
 import { storeOptions, TempDir } from './log-store-support.ts';
 import { readAll } from './log-store-values.ts';
 
@@ -17,11 +17,9 @@ const OPENER = join(import.meta.dirname, 'log-store-opener.ts');
 /** Making a new store takes this many syncs. Then there is one for each record. */
 const SYNCS_OF_A_NEW_STORE = 25;
 /** The second segment is preallocated from the 39th record on, and takes over at the 77th. */
-const AFTER_CREATION = FULL ? [...range(0, 10), ...range(38, 44), ...range(76, 82)] : [1, 80];
-const DEATHS = [
-  ...(FULL ? range(1, SYNCS_OF_A_NEW_STORE - 1, 3) : []),
-  ...AFTER_CREATION.map((n) => SYNCS_OF_A_NEW_STORE + n),
-];
+const AFTER_CREATION = [...range(0, 10), ...range(38, 44), ...range(76, 82)];
+const DEATHS = [...range(1, SYNCS_OF_A_NEW_STORE - 1, 3), ...AFTER_CREATION.map((n) => SYNCS_OF_A_NEW_STORE + n)];
+const DEATHS_IN_CI = [1, 80].map((n) => SYNCS_OF_A_NEW_STORE + n);
 
 if (powerCutUnavailable !== null) console.log(`power cuts are not tested: ${powerCutUnavailable}`);
 
@@ -73,22 +71,27 @@ describe.runIf(requireInCi(powerCutUnavailable))('the store on a disk that loses
     }
   };
 
-  test.each(DEATHS)('keeps every confirmed record if the power fails at sync %i', async (n) => {
-    for (const mercy of ['none', 'some'] as const) {
-      const { told, kept } = await lose(n, 'nobody', mercy);
-      expect(kept, mercy).toBeGreaterThanOrEqual(told);
-      // The writer may have died before it could send its last confirmation.
-      if (n > SYNCS_OF_A_NEW_STORE + 4) expect(told, 'records were confirmed').toBeGreaterThan(0);
-    }
-  });
+  for (const n of DEATHS) {
+    const tier = extraIf(!DEATHS_IN_CI.includes(n));
 
-  test.each(DEATHS)('keeps what it reported after a crash at sync %i, even if the power then fails', async (n) => {
-    const { told, kept } = await lose(n, 'another', 'none');
-    expect(kept).toBeGreaterThanOrEqual(told);
-  });
+    test(`keeps every confirmed record if the power fails at sync ${n}`, tier, async () => {
+      for (const mercy of ['none', 'some'] as const) {
+        const { told, kept } = await lose(n, 'nobody', mercy);
+        expect(kept, mercy).toBeGreaterThanOrEqual(told);
+        // The writer may have died before it could send its last confirmation.
+        if (n > SYNCS_OF_A_NEW_STORE + 4) expect(told, 'records were confirmed').toBeGreaterThan(0);
+      }
+    });
 
-  test.skipIf(!FULL).each(range(580, 600).concat(range(900, 1500, 75)))(
+    test(`keeps what it reported after a crash at sync ${n}, even if the power then fails`, tier, async () => {
+      const { told, kept } = await lose(n, 'another', 'none');
+      expect(kept).toBeGreaterThanOrEqual(told);
+    });
+  }
+
+  test.each(range(580, 600).concat(range(900, 1500, 75)))(
     'the power goes at sync %i while the log is purged: what was confirmed is there or purged',
+    EXTRA,
     async (n) => {
       await using temp = await TempDir.make();
       using disk = new PowerCutDisk(temp.path);

@@ -18,7 +18,7 @@ import { SmallDisk } from '../../../../../support/faults/small-disk.ts';
 import { LEGACY_IDENTITY, makeLegacyStore } from '../../../../../support/fixtures/legacy-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../../support/power-cut/disk.ts';
 import { rpcNodes } from '../../../../../support/rpc-nodes.ts';
-import { canRun, FULL, requireInCi } from '../../../../../support/tier.ts';
+import { canRun, EXTRA, requireInCi } from '../../../../../support/tier.ts';
 import { storeOptions, TempDir, withIndex } from '../log-store-support.ts';
 import { B1, plain, readAll } from '../log-store-values.ts';
 
@@ -196,15 +196,15 @@ describe.runIf(requireInCi(powerCutUnavailable))('a migration that is interrupte
     return !opened;
   }
 
-  it.skipIf(FULL).each([20, 28])('by a power cut at sync %i loses nothing', async (n) => {
+  it.each([20, 28])('by a power cut at sync %i loses nothing', async (n) => {
     expect(await dieAt(n, 'none', SMALL)).toBe(true);
   });
 
-  it.skipIf(!FULL).each([
+  it.each([
     ['a crash', 'nothing'],
     ['a power cut that takes all unsynced writes', 'none'],
     ['a power cut that takes some of them', 'some'],
-  ] as const)('at every sync by %s loses nothing', { timeout: 1_200_000 }, async (_what, then) => {
+  ] as const)('at every sync by %s loses nothing', { ...EXTRA, timeout: 1_200_000 }, async (_what, then) => {
     let n = 1;
     while (await dieAt(n, then, LARGE)) n += 1;
     expect(n).toBeGreaterThan(30);
