@@ -55,8 +55,6 @@ end_leftovers() {
   done
 }
 
-has_passed() { awk -v stage="$1" '$1 == stage && $4 == 0 { found = 1 } END { exit !found }' "$RESULTS/stages"; }
-
 print_times() {
   step 'Where the time went, in seconds'
   [ ! -s "$RESULTS/files" ] || node test/support/run/file-times.ts "$RESULTS/files"

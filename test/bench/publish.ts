@@ -1,7 +1,7 @@
 // Writes results into the repository, for `npm run bench -- --report`.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { format, join } from 'node:path';
 import { latencyChart } from './chart.ts';
 import { refuse } from './flags.ts';
 import { median, type Results, roundsOf, sameRun, type Task, titleOfRoundTrip } from './matrix.ts';
@@ -17,15 +17,15 @@ const [BEGIN, END] = ['<!-- npm run bench -- --report writes from here -->', '<!
  */
 export function publish(results: Results, name: string, root: string, out?: string): void {
   const [dir, docs] = [out ?? join(root, 'test', 'bench', 'results'), out ?? join(root, 'docs')];
-  const write = (file: string, text: string): void =>
-    writeFileSync(join(dir, file), `# PhxSQL beside its peers\n\n${text}\n`);
+  const write = (page: string, text: string): void =>
+    writeFileSync(format({ dir, name: page, ext: 'md' }), `# PhxSQL beside its peers\n\n${text}\n`);
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, `${name}.json`), `${JSON.stringify(results)}\n`);
-  write(`${name}.md`, report(name === 'rows' ? rowsOf(results) : results));
+  write(name, report(name === 'rows' ? rowsOf(results) : results));
   const withPeers = name === 'rows' ? withoutRelease(results) : results;
   const curve = curveOf(withPeers);
   if (['rows', 'curve'].includes(name) && curve.samples.length > 0) {
-    write('curve.md', report(curve));
+    write('curve', report(curve));
     writeChart(curve, docs);
   }
   if (name === 'rows' && out === undefined) writeIntoPage(rowsOf(withPeers), docs);

@@ -73,7 +73,7 @@ export const source = (path: string): string => join(import.meta.dirname, path);
 async function run(cwd: string, program: string, ...args: readonly string[]): Promise<void> {
   await promisify(execFile)(program, args, { cwd, timeout: INSTALL_MS_MAX }).catch((error) => {
     const problem = error.code === 'ENOENT' ? `${program} is not installed` : `${error.message}${error.stdout}`;
-    throw new Error(`${problem}\ntest/README.md lists what the tests with real clients need.`);
+    throw new Error(`${problem}\nThe README in test/ lists what the tests with real clients need.`);
   });
 }
 

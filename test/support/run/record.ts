@@ -1,6 +1,6 @@
 // Reads and writes the record of a run of .ci/run, which has one line of JSON for each test file that has ended.
 
-import { appendFileSync, existsSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 
 export type FileResult = Readonly<{
   stage: string;
@@ -18,8 +18,14 @@ export type FileResult = Readonly<{
 }>;
 
 /** Each line begins with the newline, so that a line that a crash has cut short does not spoil the next one. */
+const lineOf = (result: FileResult): string => `\n${JSON.stringify(result)}`;
+
 export function addResult(record: string, result: FileResult): void {
-  appendFileSync(record, `\n${JSON.stringify(result)}`);
+  appendFileSync(record, lineOf(result));
+}
+
+export function writeResults(record: string, results: readonly FileResult[]): void {
+  writeFileSync(record, results.map(lineOf).join(''));
 }
 
 /** A line that is empty or was cut short has no result. */

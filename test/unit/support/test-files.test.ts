@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { addResult, passedFiles } from '../../support/run/record.ts';
+import { PROJECT } from '../../support/run/stale-results.ts';
 import { ALONE, filesOf, filesOfTier, LONGEST, ON_DISK } from '../../support/run/test-files.ts';
 
 it('each file runs in `npm test`, in CI or in `.ci/run full`, or a stage names it', () => {
