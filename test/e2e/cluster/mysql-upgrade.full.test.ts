@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { seriesOfFile } from '../../../mysqld/host/files/file-header.ts';
+import type { LastFailover } from '../../../observe/status/last-failover.ts';
 import type { ClusterStatus } from '../../../observe/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
@@ -78,7 +79,10 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
       await cluster.cli(['node', 'restart', String(id), '--timeout', '600'], 660_000);
       await writers.firstAckAfter(Date.now(), 30_000);
     }
-    expect(JSON.parse(await cluster.cli(['status', '--last-failover', '--json'])).kind).toBe('switchover');
+    // The last node of the old series cannot switch over. It steps down, so that nobody waits for its lease to expire.
+    const { accounts }: LastFailover = JSON.parse(await cluster.cli(['status', '--last-failover', '--json']));
+    const marks = Object.keys(accounts.find(({ side }) => side === 'next')?.ms ?? {});
+    expect(marks.filter((mark) => ['released', 'expired'].includes(mark))).toEqual(['released']);
   }
 
   async function untilBackupOf({ version }: MysqlInstall): Promise<void> {
