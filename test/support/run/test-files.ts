@@ -9,6 +9,7 @@ export const filesOf = (patterns: readonly string[]): Set<string> => new Set(glo
 
 export const PARTS = ['test/*.test.ts', 'test/{unit,script,sim}/**/*.test.ts'];
 export const END_TO_END = ['test/{e2e,integration}/**/*.test.ts'];
+export const CLIENTS = ['test/clients/*.test.ts'];
 
 /** The end-to-end and integration tests of `npm test`. They need no program but mysqld. */
 const BASICS = [
@@ -70,11 +71,7 @@ export const ALONE: Readonly<Record<string, string>> = {
   'test/e2e/cluster/transactions.full.test.ts': 'Its largest transactions starve another cluster.',
   'test/e2e/failures/large-work.full.test.ts': 'It allows no failover during work that uses both cores.',
   'test/e2e/cluster/flow.full.test.ts': 'It checks the predicted time of a failover, and rates of commits.',
-  'test/e2e/cluster/members.full.test.ts': 'It checks that no change of members stops writes for a whole lease.',
-  'test/e2e/cluster/mysql-upgrade.full.test.ts': 'It checks that an upgrade pauses writes for less than 2 s.',
-  'test/e2e/standby/{logical,move}.full.test.ts': 'They check that a promotion pauses writes for less than 2 s.',
   'test/e2e/standby/swap.full.test.ts': 'It runs two clusters, and checks how long a swap pauses writes.',
-  'test/e2e/commands/verify.full.test.ts': 'It checks that `verify` holds the appliers for less than 250 ms.',
   'test/e2e/cluster/upgrade-reference.full.test.ts': 'It allows no failover beside 500 busy connections.',
   'test/e2e/docker/compose.full.test.ts': 'It checks how soon the containers serve.',
   'test/e2e/package/packed.full.test.ts': 'It has the fixed ports of the reference cluster.',
@@ -93,7 +90,8 @@ export const ON_DISK = [
 
 /** These files begin first and in this order, so that no long one runs alone at the end. CI's last table has the times. */
 export const LONGEST: readonly string[] = [
-  'test/e2e/documents/documents.test.ts',
+  'test/e2e/documents/developers.full.test.ts',
+  'test/e2e/documents/operators.full.test.ts',
   'test/e2e/disks/full-disks.test.ts',
   'test/e2e/failures/power-cut.test.ts',
   'test/e2e/failures/cut-off-node.test.ts',
@@ -119,8 +117,11 @@ export const LONGEST: readonly string[] = [
 const HAVE_A_STAGE = ['test/e2e/docker/**', 'test/e2e/package/packed.full.test.ts', 'test/integration/deploy/chart.*'];
 
 const isOnlyInFull = (file: string): boolean => file.endsWith('.full.test.ts');
-const hasFullCases = (file: string): boolean =>
-  /^import \{[^}]*\bFULL\b[^}]*\} from '.*\/tier\.ts'/m.test(readFileSync(join(ROOT, file), 'utf8'));
+const importsFromTier = (file: string, names: string): boolean =>
+  new RegExp(`^import \\{[^}]*\\b(${names})\\b[^}]*\\} from '.*/tier\\.ts'`, 'm').test(
+    readFileSync(join(ROOT, file), 'utf8'),
+  );
+const runsWhole = (file: string): boolean => isOnlyInFull(file) || importsFromTier(file, 'FULL');
 
 /**
  * Returns the files of a tier:
@@ -129,7 +130,8 @@ const hasFullCases = (file: string): boolean =>
  *   ci      `npm run test:ci`: all others, except those named *.full.test.ts
  *   (none)  both of these, so that `npx vitest run FILE` finds any such file
  *   full    every file and every case
- *   rest    `.ci/run full`: the files of the full tier that have cases which CI does not run
+ *   rest    `.ci/run full`: the files named *.full.test.ts, and those whose ordinary cases do more in the full tier
+ *   extra   `.ci/run full`: the other files that have cases which CI does not run, and only those cases
  *
  * So a new end-to-end file runs in CI and not in `npm test`, unless it is added to BASICS.
  */
@@ -137,8 +139,8 @@ export function filesOfTier(tier: string | undefined): Set<string> {
   const all = filesOf([...PARTS, ...END_TO_END]);
   const having = (holds: (file: string) => boolean): Set<string> => new Set([...all].filter(holds));
   if (tier === 'full') return all;
-  if (tier === 'rest')
-    return having((file) => isOnlyInFull(file) || hasFullCases(file)).difference(filesOf(HAVE_A_STAGE));
+  if (tier === 'rest') return having(runsWhole).difference(filesOf(HAVE_A_STAGE));
+  if (tier === 'extra') return having((file) => !runsWhole(file) && importsFromTier(file, 'EXTRA|extraIf'));
   const usual = having((file) => !isOnlyInFull(file));
   const quick = filesOf(PARTS)
     .difference(filesOf([...SLOW_PARTS, ...NEED_TOOLS]))
