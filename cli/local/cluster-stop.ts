@@ -1,13 +1,16 @@
 /** Stops, kills and removes a one-machine cluster. */
 import { rmSync } from 'node:fs';
 import { delay } from '../../base/async.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { DirLock } from '../../node/process/dir-lock.ts';
 import { whenFrozen } from '../../node/process/frozen.ts';
-import { endAllOf } from '../../observe/pids/end-all.ts';
+import { endAllOf, nodeDirsIn } from '../../observe/pids/end-all.ts';
 import { readLivePids } from '../../observe/pids/pids-file.ts';
 import {
   identify,
   isAlive,
+  markOf,
   type ProcessId,
   processesOf,
   signalProcess,
@@ -31,15 +34,20 @@ export async function stopCluster(
   progress: (line: string) => void,
 ): Promise<boolean> {
   const manager = managerOf(dir);
-  if (manager === null && processesOf(dir).length === 0) return false;
+  const supervisorsNow = (): readonly ProcessId[] =>
+    cluster.nodes
+      .map(({ id }) => readLivePids(nodeDirOf(dir, id)).supervisor)
+      .map((pid) => (pid === null ? null : identify(pid)))
+      .filter((id) => id !== null);
+  if (manager === null && processesOf(dir).length === 0 && supervisorsNow().length === 0) return false;
   if (manager !== null) {
     progress(`stopping (process ${manager.pid})`);
+    // The manager would kill a node that it has not started.
+    const startedByHand = supervisorsNow().filter(({ pid }) => markOf(pid) === null);
+    await endOrderly(startedByHand, NODE_STOP_MS, dir, clock, progress);
     await endOrderly([manager], MANAGER_STOP_MS, dir, clock, progress);
   }
-  const supervisors = cluster.nodes
-    .map(({ id }) => readLivePids(nodeDirOf(dir, id)).supervisor)
-    .map((pid) => (pid === null ? null : identify(pid)))
-    .filter((id) => id !== null);
+  const supervisors = supervisorsNow();
   if (supervisors.length > 0) {
     progress("the cluster's manager is not running, so the nodes are stopped directly");
     await endOrderly(supervisors, NODE_STOP_MS, dir, clock, progress);
@@ -58,8 +66,25 @@ export async function killCluster(dir: string, clock: Clock): Promise<void> {
   await endAllOf(dir, 'cluster', clock);
 }
 
-/** Removes the cluster with all its data. The caller must have stopped it. */
-export function removeCluster(dir: string): void {
+/** Removes the cluster with all its data. The caller must have stopped it. @throws PhxError DIR_IN_USE */
+export const removeCluster = (dir: string): Promise<void> => removeUnlessInUse(dir, nodeDirsIn(dir));
+
+/**
+ * Removes `dir` while it holds the locks of its nodes. They also show a node that cannot be found among the processes,
+ * because it is just starting or runs in a container. @throws PhxError DIR_IN_USE
+ */
+export async function removeUnlessInUse(dir: string, nodeDirs = [dir] as readonly string[]): Promise<void> {
+  await using locks = new AsyncDisposableStack();
+  for (const nodeDir of nodeDirs) {
+    try {
+      locks.use(await DirLock.take(nodeDir, () => null));
+    } catch (error) {
+      if (!(error instanceof PhxError)) continue; // On a full disk, even a free lock cannot be taken.
+      throw new PhxError('DIR_IN_USE', `Nothing was deleted, because a process still uses ${nodeDir}.`, {
+        hint: 'Stop that node where it was started. The data can then be deleted.',
+      });
+    }
+  }
   rmSync(dir, { recursive: true, force: true });
 }
 

@@ -25,7 +25,7 @@ export async function clusterDestroy(flags: Readonly<{ dir: string; yes?: true; 
   existingCluster(dir);
   if (!flags.yes) await confirmDestroy(dir);
   await killCluster(dir, systemClock);
-  removeCluster(dir);
+  await removeCluster(dir);
   await report(flags.json, { dir, destroyed: true }, `The cluster in ${dir} was destroyed.`);
 }
 

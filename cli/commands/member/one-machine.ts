@@ -22,6 +22,7 @@ import {
   withoutNode,
   writeCluster,
 } from '../../local/cluster-dir.ts';
+import { removeUnlessInUse } from '../../local/cluster-stop.ts';
 import { managedNodes, managerOf, NODE_STOP_MS } from '../../local/manager.ts';
 
 /**
@@ -99,7 +100,7 @@ export async function dropNode(
   while (managedNodes(dir).includes(id) && clock.now() < end) await delay(clock, POLL_MS);
   if (existsSync(nodeDir)) await endAllOf(nodeDir, 'node', clock);
   signal.throwIfAborted();
-  if (deleteData) rmSync(nodeDir, { recursive: true, force: true });
+  if (deleteData) await removeUnlessInUse(nodeDir);
 }
 
 function ownNode(cluster: Cluster, dir: string, id: number): NodeId {

@@ -21,8 +21,9 @@ import { checkNodeCount, prepareCluster, type StartFlags } from '../../../../cli
 import { killCluster, removeCluster, stopCluster } from '../../../../cli/local/cluster-stop.ts';
 import { managedNodes, managerOf } from '../../../../cli/local/manager.ts';
 import { readNodeConfig } from '../../../../config/config.ts';
+import { DirLock } from '../../../../node/process/dir-lock.ts';
 import { checkDisk, portsOf } from '../../../../node/process/host-checks.ts';
-import { readLivePids } from '../../../../observe/pids/pids-file.ts';
+import { NO_PIDS, readLivePids, writePids } from '../../../../observe/pids/pids-file.ts';
 import { identify, isAlive, processesOf } from '../../../../observe/pids/processes.ts';
 import { freeOffset } from '../../../support/free-offset.ts';
 import { Arena, exitOf, until } from '../../node/process/fake/events.ts';
@@ -324,9 +325,38 @@ describe('a running cluster', () => {
   it('has no directory left after it is destroyed', async () => {
     await start();
     await stop();
-    removeCluster(dir);
+    await removeCluster(dir);
     expect(readCluster(dir)).toBeNull();
     expect(existsSync(dir)).toBe(false);
+  });
+
+  /** Like a node that was started with a relative path, it has no mark, and its command line does not tell. */
+  async function startByHand(id: number) {
+    const supervisor = arena.run('lock-holder.ts', nodeDirOf(dir, id));
+    writePids(nodeDirOf(dir, id), { ...NO_PIDS, supervisor: supervisor.pid ?? 0 });
+    await until(() => readLivePids(nodeDirOf(dir, id)).supervisor !== null);
+    return supervisor;
+  }
+
+  it('is killed together with a node that was started by hand', async () => {
+    await found();
+    const { pid = 0 } = await startByHand(3);
+    await killCluster(dir, systemClock);
+    expect(identify(pid)).toBeNull();
+  });
+
+  it('stops a node in order that was started by hand beside its manager', async () => {
+    await start();
+    const supervisor = await startByHand(3);
+    await stop();
+    expect(await until(() => supervisor.signalCode)).toBe('SIGTERM');
+  });
+
+  it('keeps all its data while an unknown process holds the lock of a node', async () => {
+    await found();
+    await using _lock = await DirLock.take(nodeDirOf(dir, 3), () => null);
+    await expect(removeCluster(dir)).rejects.toThrow(`a process still uses ${nodeDirOf(dir, 3)}`);
+    expect([1, 2, 3].filter((id) => existsSync(join(nodeDirOf(dir, id), 'node.toml')))).toEqual([1, 2, 3]);
   });
 
   it('does not start while one of its nodes runs on its own, and cluster stop ends that node', async () => {
