@@ -43,6 +43,9 @@ export function seriesObjection(
   return null;
 }
 
+/** The refusal begins with these words if nothing is left to do, by which the command finds that out. */
+export const FINALIZED_ALREADY = 'finalized already: ';
+
 /** The series all members have reached, or why there is none to be finalized. */
 export function seriesToFinalize(
   self: number,
@@ -70,6 +73,6 @@ export function seriesToFinalize(
     return no(`node ${lowest[0]} still runs MySQL ${lowest[1]} (${who}): upgrade it first`);
   }
   if (state.mysqlSeries !== '' && compareSeries(lowest[1], state.mysqlSeries) <= 0)
-    return no(`finalized already: MySQL ${state.mysqlSeries}`);
+    return no(`${FINALIZED_ALREADY}MySQL ${state.mysqlSeries}`);
   return { series: lowest[1] };
 }

@@ -1,4 +1,5 @@
 import { PhxError } from '../../../base/errors.ts';
+import { FINALIZED_ALREADY } from '../../../binlogsvr/core/lease/mysql-series.ts';
 import { isStillChecking, upgradeObjection } from '../../../observe/status/upgrade-status.ts';
 import { type ClusterClient, FAILOVER_MS_MAX, type Polled, refused } from '../../cluster-client.ts';
 import { print, printJson, worded } from '../../output.ts';
@@ -25,11 +26,14 @@ export async function finalizeUpgrade(cluster: ClusterClient, flags: FinalizeOpt
     if (objection !== null) return refused(`${objection}; --force finalizes it all the same`);
     return { node, call: (client) => client.finalizeUpgrade({}, FINALIZE_MS_MAX) };
   }, FAILOVER_MS_MAX);
-  // The next master refuses a second call, also if the first one was stored.
-  if (!accepted && mayBeStored) throw unknown(reason);
-  if (flags.json) await printJson({ finalized: accepted, reason });
+  const wasDone = reason.startsWith(FINALIZED_ALREADY);
+  const finalized = accepted || wasDone;
+  // The next master may refuse a second call for another reason, also if the first one was stored.
+  if (!finalized && mayBeStored) throw unknown(reason);
+  if (flags.json) await printJson({ finalized, reason });
+  else if (wasDone) await print(`Nothing is left to do, because the upgrade is ${reason}`);
   else await print(worded(`The upgrade is ${accepted ? '' : 'not '}finalized: ${reason}`));
-  return accepted ? 0 : 1;
+  return finalized ? 0 : 1;
 }
 
 const unknown = (reason: string): PhxError =>

@@ -107,6 +107,18 @@ describe('upgrade finalize', () => {
     expect(cluster.clock.now()).toBe(ms);
   });
 
+  it('exits with 0 if nothing is left to do', async () => {
+    const cluster = fakeCluster(
+      () => HEALTHY,
+      () => ({ finalizeUpgrade: () => outcome('MEMBER_REFUSED', 'finalized already: MySQL 9.7') }),
+    );
+    expect(await finalizeUpgrade(cluster, WHERE)).toBe(0);
+    expect(printed).toBe('Nothing is left to do, because the upgrade is finalized already: MySQL 9.7\n');
+    printed = '';
+    expect(await finalizeUpgrade(cluster, { ...WHERE, json: true })).toBe(0);
+    expect(JSON.parse(printed)).toMatchObject({ finalized: true });
+  });
+
   it('exits with 1 at once if the master refuses', async () => {
     const cluster = fakeCluster(
       () => HEALTHY,
