@@ -3,12 +3,13 @@
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { electableIn } from '../../../proto/view-members.ts';
-import type { ClusterClient } from '../../cluster-client.ts';
+import type { ClusterClient, Polled } from '../../cluster-client.ts';
 import { say } from '../../output.ts';
 import { openPoolSession } from './pool-session.ts';
 import { warmPool } from './warm-pool.ts';
 
 const ASK_MS_MAX = 5_000;
+const OPENING_MS_MAX = 30_000;
 const WARM_MS_MAX = 600_000;
 
 /**
@@ -16,19 +17,9 @@ const WARM_MS_MAX = 600_000;
  * @throws PhxError MEMBER_REFUSED
  */
 export async function warmSuccessor(cluster: ClusterClient, to: number): Promise<number> {
-  const { status, replies } = await cluster.poll(ASK_MS_MAX);
+  const { status, chosen } = await awaitChoice(cluster, to);
   // The switchover itself says what is wrong with these.
   if (status.master === null || status.master === to) return to;
-  const own = replies.get(nodeId(status.master));
-  const { successors = [], view } = own !== undefined && 'status' in own ? own.status : {};
-  // The master's ranking leaves out a replica that lags, but that one has the time of the warming to catch up.
-  const able = electableIn(view ?? {}).flatMap(({ node }) =>
-    status.nodes.filter(({ id, state, serving }) => id === node && state === 'slave' && serving),
-  );
-  const chosen =
-    to === 0
-      ? (successors[0] ?? able.find(({ suspect }) => suspect === undefined)?.id)
-      : able.find(({ id }) => id === to)?.id;
   const { nodes } = await cluster.ask(ASK_MS_MAX);
   const [master, successor] = [status.master, chosen].map((wanted) => nodes.find(({ id }) => id === wanted));
   if (master === undefined || successor === undefined) {
@@ -48,4 +39,29 @@ export async function warmSuccessor(cluster: ClusterClient, to: number): Promise
     });
   }
   return successor.id;
+}
+
+/** `isOpening` means that the node which is wanted runs, but takes no readers yet. */
+type Choice = Readonly<{ status: Polled['status']; chosen: number | undefined; isOpening: boolean }>;
+
+/** A node that was master a moment ago admits no session for a few seconds. */
+export function awaitChoice(cluster: ClusterClient, to: number): Promise<Choice> {
+  const look = async (): Promise<Choice> => choose(await cluster.poll(ASK_MS_MAX), to);
+  return cluster.until(look, ({ isOpening }) => !isOpening, OPENING_MS_MAX);
+}
+
+function choose({ status, replies }: Polled, to: number): Choice {
+  const own = status.master === null ? undefined : replies.get(nodeId(status.master));
+  const { successors = [], view } = own !== undefined && 'status' in own ? own.status : {};
+  const electable = electableIn(view ?? {}).flatMap(({ node }) => status.nodes.filter(({ id }) => id === node));
+  // The master's ranking leaves out a replica that lags, but that one has the time of the warming to catch up.
+  const able = electable.filter(({ state, serving }) => state === 'slave' && serving);
+  const chosen =
+    to === 0
+      ? (successors[0] ?? able.find(({ suspect }) => suspect === undefined)?.id)
+      : able.find(({ id }) => id === to)?.id;
+  const isOpening = electable.some(
+    ({ id, state, serving }) => id === (to || chosen || id) && !serving && ['slave', 'recovering'].includes(state),
+  );
+  return { status, chosen, isOpening };
 }
