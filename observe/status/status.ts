@@ -34,7 +34,7 @@ import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import { failureOf, type Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
 import { isLate, type Trouble, whyUnknown } from './unasked.ts';
-import { tooOldWarnings, type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
+import { isRefusedForAge, tooOldWarnings, type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 import { type Warning, warningText } from './warning.ts';
 import { type WayBackStatus, wayBackStatusIn } from './way-back-status.ts';
 import { type Backlog, backlogOf, type Candidate, candidateOf, stallOf, type WritesStalled } from './write-status.ts';
@@ -291,11 +291,14 @@ function mergeOneHistory(
   const pause = pauseStatusOf(newest?.pause);
   const wantedVoters = wantedVotersIn(replies);
   const ofCluster = (text: string): Warning => ({ node: null, text });
+  const cutOff = [
+    ...leftBehindWarnings([...views.values()]),
+    ...(master !== null && 'id' in master ? brokenLinkWarnings(replies, master.id) : []),
+  ];
   const warnings = [
     ...tooOldWarnings(replies).map(ofCluster),
     ...(backup?.warnings ?? []).map(ofCluster),
-    ...leftBehindWarnings([...views.values()]),
-    ...(master !== null && 'id' in master ? brokenLinkWarnings(replies, master.id) : []),
+    ...cutOff.filter(({ node }) => !isRefusedForAge(replies, node ?? 0, newest?.master ?? 0)),
     ...applierWarnings([...views.values()]).map(ofCluster),
     ...[...replies].flatMap(certificateWarnings),
     ...[...replies].flatMap(taskWarnings),

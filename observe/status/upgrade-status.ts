@@ -9,6 +9,16 @@ export function tooOldWarnings(replies: ReadonlyMap<number, Reply>): readonly st
   return [...new Set(refused.map(({ reason }) => `N${reason.slice(1)}.`))];
 }
 
+/** Whether either node refuses the other because of its release. Other advice about their link would mislead. */
+export function isRefusedForAge(replies: ReadonlyMap<number, Reply>, one: number, other: number): boolean {
+  const refuses = (from: number, to: number): boolean => {
+    const reply = replies.get(from);
+    const peers = reply !== undefined && 'status' in reply ? reply.status.peers : [];
+    return peers.some(({ reason }) => reason.startsWith(tooOld(to)));
+  };
+  return refuses(one, other) || refuses(other, one);
+}
+
 /** Each entry of `objects` names an object and MySQL's error. A node names at most 20. */
 export type UnreadableObjects = Readonly<{ node: number; mysqlVersion: string; objects: readonly string[] }>;
 

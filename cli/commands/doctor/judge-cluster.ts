@@ -1,6 +1,7 @@
 import { countOf, durationText } from '../../../base/text/wording.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { haveOtherHistories } from '../../../observe/status/data/history-groups.ts';
+import { isRefusedForAge, tooOldWarnings } from '../../../observe/status/upgrade-status.ts';
 import { LOST_VOTERS_ADVICE } from '../../../observe/status/verdict.ts';
 import type { MemberStatus, NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
@@ -30,6 +31,8 @@ export function judgeCluster(answers: readonly Answer[], members: readonly Membe
 
 const statusOf = ({ reply }: Answer): NodeStatus | null => ('status' in reply ? reply.status : null);
 
+const repliesOf = (answers: readonly Answer[]) => new Map(answers.map(({ node, reply }) => [node, reply]));
+
 const isUp = (answers: readonly Answer[], node: number): boolean =>
   answers.some((answer) => answer.node === node && statusOf(answer) !== null);
 
@@ -48,7 +51,8 @@ function judgeNode(answer: Answer, answers: readonly Answer[]): readonly Finding
   for (const { node: peer, connected, reason } of peers) {
     // A peer that is down is reported as such. The link is to blame only if both ends are up.
     if (connected || !isUp(answers, peer) || isAboutHistory(reply.status.view, answers, peer)) continue;
-    // A peer that has moved has a finding of its own.
+    // A peer that is too old, or has moved, has a finding of its own.
+    if (isRefusedForAge(repliesOf(answers), node, peer)) continue;
     if (
       hasMoved(
         answers,
@@ -84,12 +88,11 @@ function judgeVersions(answers: readonly Answer[]): readonly Finding[] {
     const list = known.map(({ node, version }) => `node ${node} runs ${version}`).join(', ');
     return [warning('versions', 0, `the versions of ${product} differ: ${list}`, remedy)];
   };
+  const restart = 'Install the same version everywhere, then run `phxsql node restart` on one host after the other.';
+  // That does not work for a node that is too old, whose own warning says what does.
+  const isTooOld = tooOldWarnings(repliesOf(answers)).length > 0;
   return [
-    ...compare(
-      'phxsql',
-      ({ version }) => version,
-      'Install the same version everywhere, then run `phxsql node restart` on one host after the other.',
-    ),
+    ...(isTooOld ? [] : compare('phxsql', ({ version }) => version, restart)),
     ...compare(
       'MySQL',
       ({ view }) => view.agent?.mysqlVersion ?? '',

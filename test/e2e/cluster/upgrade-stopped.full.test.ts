@@ -83,6 +83,7 @@ for (const { name, commit } of RELEASES) {
         const advice = `Node 1 runs a build that is too old for an upgrade node by node: ${ADVICE}.`;
         await eventually('the warning', async () => (await cluster.status()).warnings.includes(advice));
         await eventually('the command shows it', async () => (await cluster.output('status')).includes(advice));
+        expect(await cluster.output('doctor')).not.toMatch(/Open the rpc port|the same version everywhere/);
         const log = join(cluster.nodeDir(1), 'log', 'binlogsvr.log');
         await eventually('the advice on the old node', () => readFileSync(log, 'utf8').includes(ADVICE));
         await write();
