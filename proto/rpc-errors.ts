@@ -47,6 +47,12 @@ export function fromServiceError(error: unknown, what: string): PhxError {
   return new CallError(ownCode, `${what}: ${why}`, failureInDetails(why), error);
 }
 
+/** Returns the error without the method and the address of its call, which mean nothing to a MySQL client. */
+export function withoutCall(error: PhxError): PhxError {
+  const details = (error.cause as Partial<ServiceError> | undefined)?.details;
+  return details === undefined ? error : new PhxError(error.code, details, { cause: error });
+}
+
 /** Adds a fault of the caller's own certificate. It counts as the cause, unless the call did not get as far as TLS. */
 export function withOwnCertificate(error: PhxError, fault: CertificateFailure): PhxError {
   const failure = callFailureOf(error);

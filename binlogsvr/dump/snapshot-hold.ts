@@ -9,6 +9,7 @@ import type { LogSource } from '../core/log/log-source.ts';
 import { untilState } from './dumped-log.ts';
 
 const CHECK_MS = 50;
+const LAST_CANDIDATE = 'it is the last node that could become master';
 
 export type SnapshotHoldOptions = Readonly<{
   self: number;
@@ -113,7 +114,11 @@ export class SnapshotHold {
     const tooLong = lastCandidateMs > 0 && now - hold.sparedAt > lastCandidateMs;
     if (this.#isMaster) this.#end('it became master');
     else if (now - hold.renewedAt > SNAPSHOT_HOLD_MS) this.#end('the lock was not renewed');
-    else if (blocks && (!hasMaster || tooLong)) this.#end('it is the last node that could become master');
+    else if (blocks && !hasMaster) this.#end(`${LAST_CANDIDATE}; try again when the cluster has a master`);
+    else if (blocks && tooLong) {
+      const advice = 'start any node that is down, or raise kill_blockers_after_ms in [flow]';
+      this.#end(`${LAST_CANDIDATE}, and may be paused for only ${lastCandidateMs} ms; ${advice}`);
+    }
   }
 
   #end(reason: string): void {

@@ -24,6 +24,7 @@ import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { siteFactsOf } from '../../mysqld/site-facts.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { withoutCall } from '../../proto/rpc-errors.ts';
 import type { ToProxy } from '../../proxy/routing/view.ts';
 import { PortKeys } from '../../proxy/split/login/port-keys.ts';
 import { DumpsqlChild } from '../dumpsql/dumpsql-child.ts';
@@ -136,7 +137,10 @@ export class DumpSource {
     const address = rpcAddress(at);
     const client = this.#clients.get(address) ?? createBinlogsvrClient(address, security, node);
     this.#clients.set(address, client);
-    return client.holdForSnapshot(request, HOLD_CALL_MS).then(({ instance }) => instance);
+    return client.holdForSnapshot(request, HOLD_CALL_MS).then(
+      ({ instance }) => instance,
+      (error: PhxError) => Promise.reject(withoutCall(error)),
+    );
   }
 }
 

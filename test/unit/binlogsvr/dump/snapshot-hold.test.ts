@@ -73,8 +73,13 @@ test('the last candidate is held for a short time only, and not at all while the
   await first.clock.pass(LAST_CANDIDATE_MS - 100);
   await first.ask('renew');
   await first.clock.pass(200);
-  await expect(first.ask('renew')).rejects.toThrow('the last node that could become master');
+  await expect(first.ask('renew')).rejects.toThrow(
+    /the last node that could become master.* start any node that is down, or raise kill_blockers_after_ms/,
+  );
   const second = await heldReplica();
   Object.assign(second.cluster, { hasMaster: false, hasOtherCandidate: false });
-  await expect(second.ask('end')).rejects.toMatchObject({ code: 'CANCELLED' });
+  await expect(second.ask('end')).rejects.toMatchObject({
+    code: 'CANCELLED',
+    message: expect.stringContaining('try again when the cluster has a master'),
+  });
 });
