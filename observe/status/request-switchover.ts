@@ -63,7 +63,9 @@ type Caller = Readonly<{ clock: Clock; connect: typeof createBinlogsvrClient; si
 
 export function switchoverText({ result, reason, from, to, tookMs }: SwitchoverResult): string {
   if (result === 'done') return `Node ${to} has taken over from node ${from} as master, in ${durationText(tookMs)}.`;
-  if (result === 'refused') return `The switchover was not done, and node ${from} is still the master: ${reason}`;
+  // The master says so for the other commands that switch over, such as `member remove`.
+  const why = reason.replace(/^nothing was done: /, '');
+  if (result === 'refused') return `The switchover was not done, and node ${from} is still the master: ${why}`;
   return `The result of the switchover is not known yet: ${reason}`;
 }
 
