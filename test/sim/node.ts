@@ -12,10 +12,12 @@ import { type PeerMessage, valueBytesOf } from '../../binlogsvr/core/peers/peer-
 import type { ReplicatedLog, ReplicatedLogOptions } from '../../binlogsvr/core/replicated-log.ts';
 import { leaseKeyOf } from '../../binlogsvr/core/state/lease-key.ts';
 import type { Applied, ReplicatedState } from '../../binlogsvr/core/state/state-types.ts';
+import type { LogStore } from '../../binlogsvr/core/store/store-port.ts';
 import type { Clients } from '../../binlogsvr/drain/drainer.ts';
 import { NodeServices } from '../../binlogsvr/node-services.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import type { LogChecker } from './checkers/log.ts';
+import { AcceptorChecker } from './checkers/votes.ts';
 import { homeOf, peerAddressOf, type Site } from './machine/addresses.ts';
 import { type DiskProfile, SimDisk } from './machine/disk.ts';
 import type { Kernel } from './machine/kernel.ts';
@@ -35,6 +37,7 @@ const RESTART_MS: readonly [number, number] = [20, 400];
 const check: Check = checkOf('log');
 
 export type LogWatcher = Pick<LogChecker, 'proposed' | 'applied' | 'installed' | 'passedBarrier' | 'highest'> &
+  Partial<Pick<LogChecker, 'votes'>> &
   Readonly<{ starts: (life: string, index: number, state: ReplicatedState) => void }>;
 
 /** What the nodes of a world share. */
@@ -244,7 +247,9 @@ export class SimNode {
     const { store, report } = await this.disk.open(process);
     const peers = new SimPeers(network, process, this.id, nodes, this.site);
     this.#peers = peers;
-    watchMessages(this, peers, this.#context, life);
+    const acceptor = new AcceptorChecker(life, report, log.votes);
+    watchWrites(store, acceptor, kernel);
+    watchMessages(this, peers, this.#context, life, acceptor);
     const diskBytes = this.#context.upkeep?.diskBytes;
     const opening = NodeServices.open(
       {
@@ -309,18 +314,36 @@ export class SimNode {
   }
 }
 
-/** Shows each proposal to the log's checker, and checks that no promise exceeds its limit. */
+/** The checker hears of a synced write just before the product does. */
+function watchWrites(store: LogStore, acceptor: AcceptorChecker, kernel: Kernel): void {
+  const write = store.write.bind(store);
+  const watched: LogStore['write'] = (records) => {
+    const written = write(records);
+    written
+      .then(
+        () => acceptor.synced(records),
+        () => {},
+      )
+      .catch((error: unknown) => kernel.fail(error));
+    return written;
+  };
+  store.write = watched;
+}
+
+/** Shows each proposal and promise to the checkers, and checks that no promise exceeds its limit. */
 function watchMessages(
   node: SimNode,
   peers: SimPeers,
   { kernel, log, tally, upkeep }: NodeContext,
   life: string,
+  acceptor: AcceptorChecker,
 ): void {
   const { promiseBytes } = upkeep?.bounds ?? DEFAULT_BOUNDS;
   const send = peers.send.bind(peers);
   const watched: SimPeers['send'] = (to, message) => {
     if (node.loses?.(to, message) !== true) send(to, message);
     try {
+      acceptor.sent(message);
       if (message.kind === 'accept') {
         for (const { instance, value } of message.entries) log.proposed(life, message.ballot, instance, value);
       } else if (message.kind === 'promise' || message.kind === 'promisePart') {

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
 import type { Rule } from '../../base/rules.ts';
 import { CANARIES, hunt, isCaught } from './canaries.ts';
+import { FIRST, HISTORY_SEEDS, historyJobs, SEEDS, usualJobs } from './ci-seeds.ts';
 import { commitNow } from './commit.ts';
 import { storyOf } from './history/history-world.ts';
 import { STORIES } from './history/mistakes.ts';
@@ -17,8 +18,6 @@ import { runSeed, type SeedJob, WORLD_NAMES } from './seed.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
-/** `npm run sim` runs any number of seeds. */
-const SEEDS = 2_000;
 /** In CI this file gets only the processor time that other tests leave idle. */
 const TEST_MS_MAX = 5_400_000;
 /** The seeds of each world that are run several times. */
@@ -61,15 +60,9 @@ const HAPPENS = [
   ...Object.keys(LASTING_FAULTS).map((fault) => `lasting fault: ${fault}`),
   'answer withheld by the lease guard',
 ];
-/** The first seed of this test. It avoids those of `npm run sim`, which starts at 1. */
-const FIRST = 100_000;
 
 const pool = new Pool(availableParallelism());
 afterAll(() => pool[Symbol.dispose]());
-
-function* jobs(seeds: number): Generator<SeedJob> {
-  for (let seed = FIRST; seed < FIRST + seeds; seed += 1) yield { seed };
-}
 
 /** Describes a failure. The first one includes the end of its trace, because an unattended run is hard to repeat. */
 async function tellOf(seed: number, failure: string, traced: boolean): Promise<string> {
@@ -83,7 +76,7 @@ it(
     const failed: string[] = [];
     const counts = new Tally();
     let passed = 0;
-    for await (const { seed, failure, result } of pool.run(jobs(SEEDS))) {
+    for await (const { seed, failure, result } of pool.run(usualJobs())) {
       if (failure !== null) failed.push(await tellOf(seed, failure, failed.length === 0));
       if (result === null) continue;
       passed += 1;
@@ -99,11 +92,6 @@ it(
   },
   TEST_MS_MAX,
 );
-
-/** Such a seed costs as much as six others, so that world is not among those that the seed chooses. */
-const HISTORY_SEEDS = 60;
-const historyJobs = (length = HISTORY_SEEDS): SeedJob[] =>
-  Array.from({ length }, (_, i) => ({ seed: i + 1, world: 'history' }));
 
 it(
   `in ${HISTORY_SEEDS} seeds with lost, returned and copied disks no histories mix, and the advice of the status helps`,

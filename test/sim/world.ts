@@ -350,7 +350,9 @@ export abstract class SimWorld {
     for (const { id, server } of this.nodes) {
       if (server === null || server.process.frozen) continue;
       const { epoch, remainingMs } = server.services.leaseReply();
-      claims.push({ node: id, epoch, remainingMs });
+      const { state, takeoverInMs } = server.services.replicatedLog;
+      const mayTakeOver = state.open && takeoverInMs === 0;
+      claims.push({ node: id, epoch, remainingMs, renewal: state.renewal, mayTakeOver });
     }
     this.lease.poll(claims);
   }

@@ -3,10 +3,11 @@
 import { crc32c } from '@node-rs/crc32';
 import { stateToJson } from '../../../binlogsvr/core/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../binlogsvr/core/state/state-types.ts';
-import type { LogValue } from '../../../binlogsvr/core/state/values.ts';
+import type { LogValue, Member } from '../../../binlogsvr/core/state/values.ts';
 import { parseGtid } from '../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Check, checkOf } from './check.ts';
+import { SyncedVotes } from './votes.ts';
 
 const check: Check = checkOf('log');
 
@@ -23,6 +24,7 @@ const STATE_EVERY = 8;
  * that no node applies out of order, and that equal logs give equal states. It keeps its own copy of the log.
  */
 export class LogChecker {
+  readonly votes = new SyncedVotes();
   readonly #slots = new Map<number, Slot>();
   /** The proposed values, by instance and ballot. */
   readonly #proposed = new Map<string, Uint8Array>();
@@ -38,6 +40,8 @@ export class LogChecker {
   /** The parts of the transactions that have not been decoded yet, by GTID. */
   readonly #parts = new Map<string, Uint8Array[]>();
   #highest = 0;
+  /** The members after the highest instance. */
+  #members: readonly Member[] = [];
   #gtidSet = GtidSet.EMPTY;
 
   /** `decode` extracts the writes from the events of a transaction. */
@@ -105,6 +109,8 @@ export class LogChecker {
         instance === this.#highest + 1,
         () => `${life} is first to apply ${instance}, the log is at ${this.#highest}`,
       );
+      if (this.#members.length > 0) this.votes.applied(life, instance, this.#members);
+      this.#members = state.members;
       this.#highest = instance;
       this.#gtidSet = state.gtidSet;
       if (state.epoch > 0 && !this.#elections.has(state.epoch)) this.#elections.set(state.epoch, instance);

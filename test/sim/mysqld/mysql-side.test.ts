@@ -477,3 +477,25 @@ describe('a steady cluster', () => {
     }
   });
 });
+
+it('a commit whose append the log refuses gets no ack, even if the agent has yet to hear that its epoch is over', async () => {
+  const cluster = new Cluster(3, 1);
+  await cluster.write();
+  const { node, side } = await cluster.masterServes();
+  node.processes.get('agent')?.freeze(5000);
+  const { replicatedLog } = (node.server as NonNullable<typeof node.server>).services;
+  const { epoch, renewal } = replicatedLog.state;
+  const refusals: string[] = [];
+  replicatedLog.onApplied(({ value, code }) => value.kind === 'append' && refusals.push(String(code)));
+  void replicatedLog.propose(
+    { kind: 'fence', epoch, basedOnRenewal: renewal, by: node.id, release: true },
+    'lease',
+    1000,
+  );
+  await cluster.until('the epoch is closed', () => !replicatedLog.state.open);
+  let isAcked = false;
+  const write = side.mysqld.connect(cluster.client).then((session) => session.write({ late: '1' }));
+  write.then(() => (isAcked = true)).catch(() => {});
+  await cluster.kernel.runUntil(cluster.kernel.now + 200);
+  expect([refusals[0], isAcked]).toEqual(['WRONG_EPOCH', false]);
+});

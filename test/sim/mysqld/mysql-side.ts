@@ -11,6 +11,7 @@ import { VerifyHolds } from '../../../node/main/verify-holds.ts';
 import { AppendGate } from '../../../sync/append-gate.ts';
 import { type AppendStore, appendStoreOf } from '../../../sync/append-store.ts';
 import { Sync } from '../../../sync/sync.ts';
+import { watchAcks } from '../checkers/acks.ts';
 import { addressOf } from '../machine/addresses.ts';
 import type { Kernel } from '../machine/kernel.ts';
 import type { SimProcess } from '../machine/process.ts';
@@ -108,11 +109,20 @@ export class MysqlSide {
 
   #startSync({ process, services }: Server, store: AppendStore): void {
     const { kernel, node } = this.#o;
+    const guarded = new Set<string>();
+    const connect = this.mysqld.sourceFor(process);
     const sync = new Sync({
-      guardFile: async () => {},
+      guardFile: async (name) => void guarded.add(name),
       serverId: 0x7f00_0000 + node.id,
       replicaUuid: `00000000-0000-0000-0000-00000000000${node.id}`,
-      connect: this.mysqld.sourceFor(process),
+      connect: (socketPath, signal) => {
+        const connecting = connect(socketPath, signal);
+        connecting.then(
+          (connection) => watchAcks(connection, guarded, kernel),
+          () => {},
+        );
+        return connecting;
+      },
       pid: node.id,
       store,
       flow: { policy: DEFAULT_FLOW, candidateLagMs: () => services.candidateLagMs },
