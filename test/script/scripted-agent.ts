@@ -28,12 +28,13 @@ export type ScriptedAgent = Readonly<{
   observe: (more: Partial<Observation>) => Observation;
 }>;
 
-export function agentOf(world: World, node: number): ScriptedAgent {
+/** `shown` replaces fields of the node's views, and may be changed at any time. */
+export function agentOf(world: World, node: number, shown: Partial<View> = {}): ScriptedAgent {
   const clock = world.clocks.get(nodeId(node)) as Clock;
   const mysqld = new ScriptedMysqld(clock);
   const view = (): View => {
     const replicatedLog = world.at(node);
-    return buildView({
+    const built = buildView({
       node,
       state: replicatedLog.state,
       trust: replicatedLog.membership.trust,
@@ -60,6 +61,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
       purged: replicatedLog.purged,
       nowMs: clock.now(),
     });
+    return { ...built, ...shown };
   };
   const client: AgentStore = {
     baseline: (gtidSet, ms) => world.lease(node).baseline(gtidSet, ms),
