@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -14,6 +14,7 @@ import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress, Security } from '../../../base/topology.ts';
 import { startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/core/peers/peer-dial.ts';
+import type { PeerHello } from '../../../binlogsvr/core/peers/peer-transport.ts';
 import { type Authority, createAuthority, issue, loadAuthority, type Request } from '../../../config/pki/authority.ts';
 import { adminRequest, nodeRequest } from '../../../config/pki/certificates.ts';
 import { bearerOf } from '../../../proto/rpc-channel.ts';
@@ -87,6 +88,47 @@ async function expectConnections(): Promise<void> {
   await replicatedLog.lead(20_000);
   expect(await replicatedLog.propose({ kind: 'noop' }, 'data', 20_000)).toHaveProperty('instance');
 }
+
+test('Every field of a hello and of a refusal arrives as it was sent.', async () => {
+  for (const node of [1, 2]) await start(node, NO_TLS);
+  await expectConnections();
+  const [first, second] = [1, 2].map((node) => running.get(node).replicatedLog);
+  const address = { host: '127.0.0.1', rpc: nodes[0]!.rpc, ports: { rw: 1, ro: 2, dump: 3, mysql: 4, http: 5 } };
+  const stores = [{ node: nodeId(1), storeId: 'a' }];
+  const hello: Required<PeerHello> = {
+    ...first.hello(),
+    lives: [{ incarnation: 4, firstSeq: 5 }],
+    durableSeq: 6,
+    chosenUpTo: 7,
+    empty: true,
+    founders: stores,
+    founded: true,
+    members: stores,
+    leaseAge: { epoch: 1, renewal: 2, incarnation: 3, ageMs: 4 },
+    runs: {
+      build: '1',
+      mysql: '2',
+      unreadable: true,
+      damaged: true,
+      unlogged: true,
+      replays: { id: 1, position: 2 },
+    },
+    joins: address,
+    address,
+    lineages: [{ id: 'h', since: 1, marks: [{ instance: 1, digest: 2 }], index: 3 }],
+    extent: { transactions: 8, lastCommitAt: 9 },
+    hasMoved: true,
+  };
+  const refusal = { seen: { seq: 11, incarnation: 12 }, removed: true, twin: true };
+  vi.spyOn(first, 'hello').mockReturnValue(hello);
+  vi.spyOn(second, 'refusalOf').mockReturnValue(refusal);
+  const admit = vi.spyOn(second, 'admit').mockReturnValue('no');
+  const onRefused = vi.spyOn(first, 'onRefused').mockReturnValue(undefined);
+  // A new mark of the history makes a node say hello again.
+  first.history.applied({ ...first.state, history: { ...first.state.history } });
+  await expect.poll(() => onRefused.mock.calls.at(-1)?.[1]).toEqual(refusal);
+  expect(admit.mock.calls.at(-1)?.[0]).toEqual(hello);
+});
 
 describe.each([
   ['with TLS', asNode],

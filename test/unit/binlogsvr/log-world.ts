@@ -16,7 +16,7 @@ import type {
   PeerTransport,
   Software,
 } from '../../../binlogsvr/core/peers/peer-transport.ts';
-import { ReplicatedLog } from '../../../binlogsvr/core/replicated-log.ts';
+import { ReplicatedLog, type ReplicatedLogOptions } from '../../../binlogsvr/core/replicated-log.ts';
 import type { Applied } from '../../../binlogsvr/core/state/state-types.ts';
 import { decodeValue } from '../../../binlogsvr/core/state/value-codec.ts';
 import type { AppendValue, LogValue } from '../../../binlogsvr/core/state/values.ts';
@@ -317,6 +317,9 @@ export class World {
   /** What the nodes that boot from now on say about their software. */
   runs: Software | null = null;
 
+  /** Further options for the nodes that boot from now on. */
+  options: Partial<ReplicatedLogOptions> = {};
+
   static async start(size = 3, seed = 1): Promise<World> {
     const world = new World(size, seed);
     for (const node of world.nodes) await world.boot(node);
@@ -365,6 +368,7 @@ export class World {
       freeBytes: async () => this.freeBytes,
       ...(this.nodes.includes(node) ? {} : { join: { host: '127.0.0.1', rpc } }),
       onFatal: (error) => this.fatal.push(error),
+      ...this.options,
     });
     this.replicas.set(node, replicatedLog);
     return replicatedLog;

@@ -51,6 +51,28 @@ describe('which transactions are joined', () => {
     expect(batchesIn(await backlog([20, { timeZone: '+01:00' }], [14, { timeZone: '+02:00' }]))).toEqual([]);
   });
 
+  test('for any log: each row is applied in the mode of its session, and in its time zone if it used one', async () => {
+    /** The status variables of a BEGIN have the sql_mode, and then the time zone. */
+    const contextIn = (begin: Buffer) => [begin.readBigUInt64LE(38), /[+]0\d:00/.exec(begin.toString('latin1'))?.[0]];
+    let joined = 0;
+    for (let seed = 1; seed <= 25; seed += 1) {
+      const random = new Prng(seed);
+      const log = await RowLog.make();
+      for (let part = 0; part < 14; part += 1) {
+        const shape = { sqlMode: random.pick([0, 0, 4]), timeZone: random.pick(['', '', '+01:00', '+02:00']) };
+        await log.commit(random.pick([1, 5, 17, 17, 34]), shape);
+      }
+      const logged = await unitsOf(await log.feed());
+      for (const { rows, events } of await unitsOf(await log.feed('', batches()))) {
+        const [mode, zone] = contextIn(events[1] as Buffer);
+        const wanted = rows.map((row) => contextIn(logged[row - 1]?.events[1] as Buffer));
+        expect(wanted.map(([own, used]) => [own, used ?? zone])).toEqual(rows.map(() => [mode, zone]));
+        if (rows.length > 1 && mode === 4n && zone !== undefined) joined += 1;
+      }
+    }
+    expect(joined).toBeGreaterThan(5);
+  });
+
   test('a batch is bounded in bytes', async () => {
     const sizes = (await backlog([170, { rowBytes: 5_000, dependsOn: 1 }])).map(
       ({ events }) => Buffer.concat(events).length,

@@ -340,6 +340,18 @@ describe('ClusterWatch', () => {
     expect(server(3).subscriptions).toBe(1);
   });
 
+  it("keeps to the configured addresses while its own differs from the log's, because it may be a copy", async () => {
+    const { watch, server, last } = start(3, 5);
+    await using _watch = watch;
+    const logged = members(1, 2, 3, 4).map((each) => (each.node === 1 ? { ...each, rpc: each.rpc + 1000 } : each));
+    server(1).push({ ...replica(1, 3, 2), configVersion: 2, members: logged });
+    server(3).push(replica(3, 3, 2));
+    await until(() => last().replicas.length === 2, 'both views');
+    expect(server(4).subscriptions).toBe(0);
+    server(1).push({ ...replica(1, 3, 2), configVersion: 3, members: members(1, 2, 3, 4) });
+    await until(() => server(4).subscriptions === 1, 'the members to be followed once the move is recorded');
+  });
+
   it('routes no client once its own node was removed', async () => {
     const { watch, server, last } = start();
     await using _watch = watch;

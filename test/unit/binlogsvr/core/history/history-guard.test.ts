@@ -59,6 +59,19 @@ test('a node remembers another history across a restart, until an operator has c
   expect(world.at(2).history.view().others).toEqual([]);
 });
 
+test('a connected peer is no longer heard once a new mark shows that it is on the other side of a fork', async () => {
+  const world = await mastered();
+  const hello = world.at(3).hello();
+  const lineages = hello.lineages?.map((lineage) => ({ ...lineage, index: lineage.index + 1000 })) ?? [];
+  vi.spyOn(world.at(3), 'hello').mockReturnValue({ ...hello, lineages });
+  world.at(2).onPeerChanged(world.at(3).hello());
+  const heard = () => [1, 3].filter((node) => world.at(2).history.listensTo(nodeId(node)));
+  expect(heard()).toEqual([1, 3]);
+  await world.done(world.lease(1).fence(1, true, 1000));
+  await world.until('the mark', () => !world.at(2).state.open);
+  expect(heard()).toEqual([1]);
+});
+
 test('a node that is setting its store aside admits no peer, so that none fetches that history from it', async () => {
   const world = await mastered();
   expect(world.at(1).admit(world.at(2).hello())).toBeNull();

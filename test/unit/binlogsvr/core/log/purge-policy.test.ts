@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { instanceId, nodeId } from '../../../../../base/brands.ts';
+import { Prng } from '../../../../../base/prng.ts';
 import { switchOff } from '../../../../../base/rules.ts';
 import {
   decidePurge,
@@ -114,4 +115,31 @@ test('without purge-leaves-a-majority-of-copies the cap takes what only the mast
   const needs = [need(1, 900), need(2, 300), need(3, 500)];
   const facts = { purged: none, aged: none, sized: none, capped: instanceId(800), needs, holds: [] };
   expect(decide(facts)).toMatchObject({ upTo: 800, leftBehind: [2, 3] });
+});
+
+test('for any facts, most voters hold what is purged, and no reader loses what it holds', () => {
+  let purges = 0;
+  for (let seed = 1; seed <= 2000; seed += 1) {
+    const random = new Prng(seed);
+    const some = () => instanceId(random.below(10));
+    const needs = Array.from({ length: 1 + random.below(5) }, (_, i) => ({
+      node: nodeId(i + 1),
+      executed: random.chance(1, 6) ? null : some(),
+      votes: i === 0 || random.chance(3, 4),
+      lacksData: random.chance(1, 4),
+    }));
+    const holds = random.chance(1, 3) ? [{ name: 'a clone', from: some() }] : [];
+    const purged = instanceId(random.below(3));
+    const { upTo } = decidePurge({ purged, aged: some(), sized: some(), capped: some(), needs, holds });
+    expect(upTo).toBeGreaterThanOrEqual(purged);
+    if (upTo === purged) continue;
+    purges += 1;
+    const voters = needs.filter(({ votes }) => votes);
+    const copies = voters.filter(({ executed, lacksData }) => !lacksData && (executed ?? 0) >= upTo);
+    expect([copies.length * 2 > voters.length, holds.every(({ from }) => from > upTo)], `seed ${seed}`).toEqual([
+      true,
+      true,
+    ]);
+  }
+  expect(purges).toBeGreaterThan(200);
 });

@@ -67,6 +67,29 @@ async function readAll(world: World, node: number): Promise<readonly { instance:
 }
 
 describe('purge', () => {
+  test('waits while most nodes are being cloned, whatever they have reported before', async () => {
+    const world = await start({ ...SMALL, capBytes: 100_000 });
+    const cloning = (isSo: boolean) => {
+      for (const node of [2, 3]) world.at(node).retention.purger.lacksData = isSo;
+    };
+    cloning(true);
+    await append(world, 1500);
+    await execute(world);
+    expect(world.nodes.map((node) => begins(world, node))).toEqual([1, 1, 1]);
+    cloning(false);
+    await execute(world);
+    expect(begins(world, 1)).toBeGreaterThan(1);
+  });
+
+  test("goes by a node's newest report, in whichever order they arrive", async () => {
+    const { purger } = (await start()).at(1).retention;
+    const heard = (incarnation: number, serial: number, executed: number) => {
+      purger.heard(nodeId(2), { kind: 'needs', incarnation, serial, executed: instanceId(executed) });
+      return purger.status().needs.find(({ node }) => node === 2)?.executed;
+    };
+    expect([heard(7, 5, 50), heard(7, 4, 60), heard(7, 6, 40), heard(8, 1, 30)]).toEqual([50, 50, 40, 30]);
+  });
+
   test('removes the log beyond its size limit on every node, once all have executed it', async () => {
     const world = await start();
     await append(world, 2000);

@@ -163,3 +163,20 @@ test('A node that catches up asks a distant peer only once while a near one repl
   }
   expect(effects.sendNow.map(({ to }) => to)).toEqual([2, 3, 2, 2, 2, 2, 2]);
 });
+
+test('a node whose disk does not keep up asks for no more values than its limit holds', () => {
+  const bounds = { ...DEFAULT_BOUNDS, learnPendingBytes: 100 };
+  const window = new LogWindow(at(0), [], bounds);
+  const learner = new Learner(window, bounds, { below: () => 0 } as never);
+  for (let now = 0; now < 10_000; now += TICK_MS) {
+    const effects = noEffects();
+    learner.hear(nodeId(2), at(BEHIND));
+    learner.onTick(now, effects);
+    for (const { to, message } of effects.sendNow) {
+      if (message.kind !== 'learn') continue;
+      const entries = [entry(message.from, CHOSEN_BALLOT, 'ten bytes.')];
+      learner.onLearned(to, { kind: 'learned', entries, chosenUpTo: at(BEHIND) }, effects);
+    }
+  }
+  expect(window.unwrittenBytes()).toBe(110);
+});

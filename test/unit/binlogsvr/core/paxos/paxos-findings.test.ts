@@ -277,3 +277,20 @@ describe('28: a renewal never waits behind bulk', () => {
     expect(accept(1, MiB).persist).toHaveLength(1);
   });
 });
+
+test('an acceptor that learns of a change of the voters from a snapshot takes nothing from a leader before it', () => {
+  const script = new Script([1, 2, 3]);
+  script.step(3, { kind: 'installed', upTo: at(9) });
+  script.step(3, { kind: 'voters', voters: [1, 3].map(nodeId), mayVote: true, upTo: at(9), since: at(7) });
+  const votesFor = (chosenUpTo: number): number => {
+    const stale = ballot(5, 1);
+    const message = {
+      kind: 'accept',
+      ballot: stale,
+      entries: [entry(10, stale, 'v')],
+      chosenUpTo: at(chosenUpTo),
+    } as const;
+    return script.step(3, { kind: 'message', from: nodeId(1), message, voter: true, leaseRuns: false }).persist.length;
+  };
+  expect([votesFor(6), votesFor(7)]).toEqual([0, 1]);
+});

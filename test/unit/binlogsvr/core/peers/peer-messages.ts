@@ -55,6 +55,7 @@ export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'snapshot', index: instance, crc: 1, total: 2, offset: 0, pieceCrc: 3, data: value },
   { kind: 'snapshotAsk', index: instance, crc: 1, offset: 0 },
   { kind: 'needs', executed: instance, incarnation: 7, serial: 3 },
+  { kind: 'needs', executed: null, incarnation: 7, serial: 4, lacksData: true },
   { kind: 'successorAsk', epoch: 2 },
   { kind: 'successorSays', epoch: 2, executed: instance, lagMs: 4, refusal: 'no' },
   { kind: 'progress', executed: instance, refusal: 'no' },

@@ -112,6 +112,11 @@ describe('only from log version 3 on, the list follows a statement', () => {
     expect(afterDefinitionBeforeVersion3([], events)).toEqual([]);
   });
 
+  test('but no version follows one that is not the last event of its transaction', () => {
+    const events = Buffer.concat([disable, definition('COMMIT').subarray(gtidBytes)]);
+    expect([afterDefinition([], events), afterDefinitionBeforeVersion3([], events)]).toEqual([[], []]);
+  });
+
   test('that spells the name without its accents', () => {
     expect(afterDefinition(['`d`.`café`'], definition('ALTER EVENT CAFE ENABLE'))).toEqual([]);
     expect(afterDefinitionBeforeVersion3(['`d`.`café`'], definition('ALTER EVENT CAFE ENABLE'))).toEqual([
@@ -125,9 +130,9 @@ test.each([
   [3, ['`d`.`e`']],
 ])('in a log of version %i, a statement in two chunks disables %j once it is complete', (logVersion, disabled) => {
   const bytes = definition(`ALTER EVENT e DISABLE DO ${'DO 1; '.repeat(20)}`);
-  const append = (state: ReplicatedState, events: Buffer, first: boolean): ReplicatedState => {
+  const append = (state: ReplicatedState, events: Buffer, first: boolean, last = !first): ReplicatedState => {
     const gtid = 'aaaaaaaa-0000-0000-0000-000000000001:1';
-    const items = [{ kind: 'part', gtid, first, last: !first, crc: first ? 0 : crc32(bytes), events }] as const;
+    const items = [{ kind: 'part', gtid, first, last, crc: last ? crc32(bytes) : 0, events }] as const;
     const value = { kind: 'append', epoch: state.epoch, follows: state.appendSeq, items } as const;
     const { applied, state: next } = apply(state, instanceId(state.appliedIndex + 1), value);
     expect(applied.reason).toBe('');
@@ -138,4 +143,6 @@ test.each([
   expect(begun.disabledEvents).toEqual([]);
   const saved = stateFromJson(stateToJson(begun));
   expect(append(saved, bytes.subarray(-50), false).disabledEvents).toEqual(disabled);
+  // In one piece it counts in every version.
+  expect(append(open, bytes, true, true).disabledEvents).toEqual(['`d`.`e`']);
 });

@@ -1,21 +1,26 @@
 import { fork } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { cp, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { instanceId } from '../../../../../../base/brands.ts';
+import { type Ballot, instanceId } from '../../../../../../base/brands.ts';
 import { silentLogger } from '../../../../../../base/ports.ts';
+import { Prng } from '../../../../../../base/prng.ts';
 import { systemClock } from '../../../../../../base/system/system-clock.ts';
 import type { NodeAddress } from '../../../../../../base/topology.ts';
 import { openWhenPossible } from '../../../../../../binlogsvr/api/closed-store.ts';
 import { acceptorPath } from '../../../../../../binlogsvr/core/store/directory.ts';
 import { decodeIdentity, IDENTITY_KEY } from '../../../../../../binlogsvr/core/store/identity.ts';
 import { SegmentLogStore } from '../../../../../../binlogsvr/core/store/log-store.ts';
-import { encodeLogKey, RECORD_CLASS } from '../../../../../../binlogsvr/core/store/migration/legacy-records.ts';
+import {
+  encodeLogKey,
+  type JournalRecord,
+  RECORD_CLASS,
+} from '../../../../../../binlogsvr/core/store/migration/legacy-records.ts';
 import { createBinlogsvrClient } from '../../../../../../proto/binlogsvr-client.ts';
 import { SmallDisk } from '../../../../../support/faults/small-disk.ts';
-import { LEGACY_IDENTITY, makeLegacyStore } from '../../../../../support/fixtures/legacy-store.ts';
+import { encodeJournal, LEGACY_IDENTITY, makeLegacyStore } from '../../../../../support/fixtures/legacy-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../../support/power-cut/disk.ts';
 import { rpcNodes } from '../../../../../support/rpc-nodes.ts';
 import { canRun, EXTRA, requireInCi } from '../../../../../support/tier.ts';
@@ -142,6 +147,69 @@ describe('migration of an older store', () => {
     await store.close();
     expect(report).toMatchObject({ empty: true, amnesia: null });
     expect(report.identity.storeId).not.toBe(LEGACY_IDENTITY.storeId);
+  });
+
+  it('keeps the highest promise and the newest facts of any journal, or has amnesia if one is damaged', async () => {
+    for (let seed = 1; seed <= 12; seed += 1) {
+      const random = new Prng(seed);
+      const old = join(temp.path, `journal-${seed}`);
+      await makeOld(old, { sealed: 64, valueBytes: 0 });
+      const journal = Array.from({ length: 4 }, (_, i): JournalRecord => {
+        const ballot = (B1 + random.below(5) - 1) as Ballot;
+        return random.chance(1, 3) ? { kind: 'meta', key: 'fact', value: `${i}` } : { kind: 'promised', ballot };
+      });
+      const isDamaged = seed % 4 === 0;
+      for (const [i, record] of journal.entries()) {
+        // The keys are not in the order of the numbers.
+        const key = encodeLogKey(74 - i, RECORD_CLASS.journal, 75 + i);
+        const value = encodeJournal(key, record);
+        await withIndex(old, (db) => db.put(key, isDamaged && i === 3 ? value.subarray(0, -1) : value));
+      }
+      const opening = SegmentLogStore.open(storeOptions(old));
+      if (isDamaged) {
+        await expect(opening).rejects.toMatchObject({ code: 'AMNESIA' });
+        continue;
+      }
+      const { store, report } = await opening;
+      expect([report.promised, report.durableSeq, await store.getMeta('fact')], `seed ${seed}`).toEqual([
+        Math.max(B1, ...journal.flatMap((each) => (each.kind === 'promised' ? each.ballot : []))),
+        78,
+        journal.findLast((each) => each.kind === 'meta')?.value ?? 'kept',
+      ]);
+      await store.close();
+    }
+  });
+
+  it('whichever record is damaged or lost, a migration gives no other value and forgets no vote', async () => {
+    const size = { sealed: 64, valueBytes: 0 };
+    await makeOld(dir, size);
+    const records = await withIndex(dir, (db) => db.iterator().all());
+    // The sealed entries in the middle are all alike.
+    const chosen = records.filter((_, i) => i < 3 || i > size.sealed - 2);
+    const outcomes = new Set<string>();
+    for (const [i, [key, record]] of chosen.entries()) {
+      for (const flipped of [0, record.length >> 1, record.length - 1, null]) {
+        const copy = join(temp.path, `copy-${i}-${flipped}`);
+        await cp(dir, copy, { recursive: true });
+        const damaged = Buffer.from(record).map((byte, at) => (at === flipped ? byte ^ 1 : byte));
+        await withIndex(copy, (db) => (flipped === null ? db.del(key) : db.put(key, damaged)));
+        const opened = await SegmentLogStore.open(storeOptions(copy)).catch(({ code }) => code as string);
+        outcomes.add(typeof opened === 'string' ? opened : 'opened');
+        if (typeof opened === 'string') continue;
+        const { store, report } = opened;
+        expect(report).toMatchObject({ promised: B1, durableSeq: size.sealed + 10 });
+        expect([report.tail.at(-1)?.instance, await store.getMeta('fact')]).toEqual([size.sealed + 10, 'kept']);
+        for (let instance = 1; instance <= size.sealed + 10; instance += 1) {
+          const read = await store.read(instanceId(instance), 1).then(
+            ([entry]) => `${entry?.value}`,
+            ({ code }) => code,
+          );
+          expect(read).toBeOneOf([`v${instance}`, ...(instance <= size.sealed ? ['STORE_CORRUPT'] : [])]);
+        }
+        await store.close();
+      }
+    }
+    expect([...outcomes].sort()).toEqual(['AMNESIA', 'opened']);
   });
 
   it('a finished copy that was not swapped in is discarded, because the old release may have written since', async () => {
