@@ -5,7 +5,7 @@ import { FileRecorder } from './test/support/run/file-recorder.ts';
 import { LongestFirst } from './test/support/run/longest-first.ts';
 import { passedFiles } from './test/support/run/record.ts';
 import { ALONE, CLIENTS, END_TO_END, filesOf, filesOfTier, ISOLATED, PARTS } from './test/support/run/test-files.ts';
-import { FULL } from './test/support/tier.ts';
+import { FULL, TAGS } from './test/support/tier.ts';
 import { WAIT_MS_MAX } from './test/support/wait.ts';
 
 /*
@@ -26,11 +26,8 @@ const include = (patterns: readonly string[], except: readonly string[] = []): s
   ...files.intersection(filesOf(patterns)).difference(filesOf(except)),
 ];
 
-/** test/support/tier.ts gives these to cases. */
-const tags = [{ name: 'extra' }, { name: 'final' }];
-
 const unit = {
-  tags,
+  tags: TAGS,
   // Node loads the sources itself. Under Vite every use of an import calls a getter, which slows down the simulator.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   setupFiles: ['test/support/run/own-time.ts', 'test/support/run/property-seed.ts'],
@@ -41,7 +38,7 @@ const unit = {
 };
 
 const e2e = {
-  tags,
+  tags: TAGS,
   globalSetup: 'test/support/run/build.ts',
   setupFiles: ['test/support/run/own-time.ts', 'test/support/run/real-disk.ts', 'test/support/evidence/on-failure.ts'],
   testTimeout: FULL || large ? 3_600_000 : 600_000,
@@ -64,7 +61,7 @@ export default defineConfig({
     // A stage that was interrupted just after its last file has nothing left to run.
     passWithNoTests: passed.size > 0,
     sequence: { sequencer: LongestFirst },
-    tags,
+    tags: TAGS,
     ...(tier === 'extra' ? { tagsFilter: ['extra || final'] } : FULL ? {} : { tagsFilter: ['!extra'] }),
     projects: [
       { test: { ...unit, name: 'unit', include: include(ISOLATED) } },

@@ -198,7 +198,7 @@ function findCycle(graph: Graph): readonly string[] {
 // --- the shape of a file -------------------------------------------------------------------------------------------
 
 const noDefaultExport: Rule = (file) =>
-  isTypeScript(file) && file.path !== 'vitest.config.ts' && /^\s*export\s+default\b/m.test(file.text)
+  isTypeScript(file) && !file.path.endsWith('vitest.config.ts') && /^\s*export\s+default\b/m.test(file.text)
     ? ['has a default export']
     : [];
 

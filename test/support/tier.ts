@@ -10,6 +10,7 @@ export const FULL = TIER === 'full' || TIER === 'rest' || TIER === 'extra';
 /** True under `npm run test:ci`. */
 export const CI = TIER === 'ci';
 
+export const TAGS = [{ name: 'extra' }, { name: 'final' }];
 /** The options of a case that only the full tier runs. `.ci/run full` runs it without the ordinary cases of its file. */
 export const EXTRA: TestOptions = { tags: ['extra'] };
 export const extraIf = (isExtra: boolean): TestOptions => (isExtra ? EXTRA : {});

@@ -15,6 +15,7 @@ export const DEVELOPERS: readonly Step[] = [
     npm run sim -- --world proof --seeds 20
     npm run sim -- --seed 4711 --trace
     npm run sim -- --seed 4711 --shrink`),
+  until('npm run mutate -- run test/mutation/sample.jsonl', /^Measuring|^caught /m),
   until('npm run sim -- --canary', /^caught /m),
   until('PHXSQL_SCHEMAS=50 PHXSQL_SCHEMA_SEED=1000 npx vitest run test/e2e/cluster/row-apply.test.ts', /RUN/),
   until('PHXSQL_SESSIONS=400 PHXSQL_SESSION_SEED=1000 npx vitest run test/e2e/proxy/same-as-mysql.test.ts', /RUN/),
