@@ -200,6 +200,13 @@ test.each<[string, readonly Change[], RegExp]>([
   }
 });
 
+test('a mysqld that logs what it replicates is not attached with semi-sync on, because its applier would hang', async () => {
+  const semiSyncOn: Change = ({ mysqld }) => mysqld.admin.work(['SET GLOBAL rpl_semi_sync_source_enabled = ON'], 1000);
+  expect((await play(attachment, [logging])).watched.applies).toBe(true);
+  const { error, watched } = await play(attachment, [logging, semiSyncOn]);
+  expect([error, watched.applies]).toEqual([expect.stringContaining('would wait for acks'), false]);
+});
+
 test('a replica notices each skip that it has yet to follow', async () => {
   const { context, mysqld } = await play(async () => {}, [shows({ skipped: `${T(3).gtid},${T(4).gtid}` })]);
   const noticed = [];

@@ -91,3 +91,18 @@ test('the data of a history that an operator gives up is set aside, and not as a
   await world.done(recloner.setHistoryAside(context));
   expect([[...host.aside.values()], setAside.mock.calls[0]?.at(-1)]).toEqual([[[T(1).gtid]], false]);
 });
+
+test('no copy is made of a donor that lacks what the log has purged meanwhile', async () => {
+  const shown = { purged: '' };
+  const { host, fateOf } = await scene(shown, 'set-aside');
+  const write = host.writeJournal.bind(host);
+  vi.spyOn(host, 'writeJournal').mockImplementation((journal) => {
+    if (journal.donor !== 0) shown.purged = T(3).gtid;
+    return write(journal);
+  });
+  expect([await fateOf({ kind: 'damaged' }), shown.purged, host.done.includes('clone')]).toEqual([
+    'aside',
+    T(3).gtid,
+    false,
+  ]);
+});
