@@ -506,6 +506,11 @@ export class NodeServices {
       : 'nobody';
   }
 
+  /** A master asks this node to take over, and needs no further comparison of its data for that. */
+  get isProvedSuccessor(): boolean {
+    return this.#succession.takesOver !== 0 && !this.replicatedLog.membership.trust.unproved.includes(this.#node);
+  }
+
   get relayFacts(): RelayFacts {
     return {
       executedIndex: this.#progress.executedIndex,

@@ -242,7 +242,7 @@ function holdableLog(services: NodeServices): LogHold {
   return new LogHold({
     source: replicatedLog,
     clock,
-    takesOver: () => services.waiting === 'election',
+    takesOver: () => services.isProvedSuccessor,
     onChange: (listener) => {
       const stops = [replicatedLog.events.onChange(listener), replicatedLog.events.onSuccession(listener)];
       return () => {

@@ -14,7 +14,7 @@ export const HOLD_MS_MAX = 15_000;
 export type LogHoldOptions = Readonly<{
   source: LogSource;
   clock: Clock;
-  /** This node is about to take over as master. */
+  /** This node is about to take over as master. That is false while it has yet to be compared, which needs a hold. */
   takesOver?: () => boolean;
   /** Calls the listener when the epoch or `takesOver` may have changed. */
   onChange: (listener: () => void) => () => void;
@@ -26,7 +26,7 @@ type Hold = Place & Readonly<{ id: number; ended: Promise<void>; end: () => void
 /**
  * A view of the log for this node's MySQL that can be paused briefly at a given position. Consensus and elections know
  * nothing of a hold: it only delays a reader, as a slow network would. A hold ends on request, on its timeout, or at
- * once when its epoch closes or a switchover begins, because a held replica could not execute what a master needs.
+ * once when its epoch closes or its node takes over, because a held replica could not execute what a master needs.
  *
  *   free ──hold(epoch, at, ms)──► held ──end(id) | ms over | epoch closed──► free
  */

@@ -81,6 +81,8 @@ async function slowSwitchover(schema: string, isUndone: boolean): Promise<number
     const stopped = `SELECT since FROM ${LAST_RECORD} WHERE state = 'stopped'`;
     return (await cluster.adminQuery<{ since: number }>(master.id, stopped))[0]?.since;
   });
+  // The agent may log the state of an ended event at any time. The successor has to be compared after such DDL.
+  await cluster.adminQuery(master.id, `CREATE EVENT ${schema}.late ON SCHEDULE AT '2037-01-01' DO DO 1`);
   await until(stoppedAt + 3);
   if (isUndone) await blocker.query(`LOCK TABLES ${schema}.runs READ`);
   await client.query('COMMIT');

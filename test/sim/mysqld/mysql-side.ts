@@ -94,7 +94,7 @@ export class MysqlSide {
     const log = new LogHold({
       source: replicatedLog,
       clock,
-      takesOver: () => services.waiting === 'election',
+      takesOver: () => services.isProvedSuccessor,
       onChange: (listener) => {
         const stops = [replicatedLog.events.onChange(listener), replicatedLog.events.onSuccession(listener)];
         return () => {
