@@ -68,7 +68,7 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
   // Without this rule a cluster can also be bootstrapped with no members, and then it never gets a master.
   { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100, besides: ['liveness'] },
-  { rule: 'change-counts-once-applied', by: 'liveness', world: 'log', seeds: 50, among: changes },
+  { rule: 'change-counts-once-applied', by: 'log', world: 'log', seeds: 50, among: changes },
   { rule: 'purge-keeps-what-is-needed', by: 'kept', world: 'log', seeds: 300, among: purges },
   { rule: 'store-that-went-back-is-refused', by: 'log', world: 'log', seeds: 1000, among: goesBack },
   { rule: 'truncation-no-less', by: 'liveness', world: 'full', seeds: 100 },
