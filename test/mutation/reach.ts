@@ -19,10 +19,12 @@ export type Reach = Readonly<Record<string, Measured>>;
 const textOf = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
 /** Returns CI's tests of these parts that need no mysqld. The simulator is too slow while it is measured. */
-function candidates(): readonly string[] {
+function candidates(mutated: readonly string[]): readonly string[] {
   const near = filesOf(['test/{script,unit/{binlogsvr,sync,agent,proxy/routing},integration/binlogsvr}/**/*.test.ts']);
-  const ofRules = [...filesOf(['test/unit/**/*.test.ts'])].filter((file) =>
-    /\b(switchOff|without)\(/.test(textOf(file)),
+  const isOwn = (file: string): boolean =>
+    mutated.some((name) => basename(name, '.ts') === basename(file, '.test.ts') && textOf(file).includes(name));
+  const ofRules = [...filesOf(['test/unit/**/*.test.ts'])].filter(
+    (file) => isOwn(file) || /\b(switchOff|without)\(/.test(textOf(file)),
   );
   return [...near.union(new Set(ofRules)).intersection(filesOfTier(undefined))].sort();
 }
@@ -32,7 +34,7 @@ export async function measureReach({ files, mutants }: Instrumented): Promise<Re
   const kept: Reach = existsSync(KEPT) ? JSON.parse(readFileSync(KEPT, 'utf8')) : {};
   const reach: Record<string, Measured> = {};
   const open: string[] = [];
-  for (const file of candidates()) {
+  for (const file of candidates(files.map(({ name }) => name))) {
     if (kept[file]?.digest === digestOf(textOf(file))) reach[file] = kept[file];
     else open.push(file);
   }
