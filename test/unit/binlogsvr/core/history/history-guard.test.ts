@@ -4,6 +4,7 @@ import { noteToText } from '../../../../../base/history/data-note.ts';
 import { sightingOf } from '../../../../../binlogsvr/core/history/copy-check.ts';
 import { decideBootstrap } from '../../../../../binlogsvr/core/members/bootstrap.ts';
 import { mastered, without } from '../../../../script/steps.ts';
+import { World } from '../../log-world.ts';
 
 const WENT_BACK = { seen: { seq: 1e6, incarnation: 1 }, removed: true, twin: false };
 const OTHER = { id: 'other', since: 1, marks: [], index: 1 };
@@ -57,6 +58,23 @@ test('a node remembers another history across a restart, until an operator has c
   expect(world.at(2).history.view().others).toMatchObject([{ node: 3, id: 'other', ...extent }]);
   await world.done(world.at(2).history.forgetOthers());
   expect(world.at(2).history.view().others).toEqual([]);
+});
+
+test('a node tells its peers how many transactions its history has', async () => {
+  const world = await mastered();
+  for (let i = 0; i < 3; i += 1) await world.append(1);
+  const { gtidSet, lastCommitAt } = world.at(1).state;
+  expect(gtidSet.count()).toBe(3);
+  expect(world.at(1).hello().extent).toEqual({ transactions: 3, lastCommitAt });
+});
+
+test('a cluster that has no log yet refuses a node of another founding', async () => {
+  const world = await World.start();
+  const hello = world.at(2).hello();
+  const founders = hello.founders.map((member) => ({ ...member, storeId: `other ${member.node}` }));
+  const stranger = { ...hello, storeId: 'other 2', founders, members: founders, chosenUpTo: 9 as never };
+  expect(world.at(1).history.objection(hello)).toBeNull();
+  expect(world.at(1).history.objection(stranger)).toBe('node 2 has another history than node 1');
 });
 
 test('a connected peer is no longer heard once a new mark shows that it is on the other side of a fork', async () => {

@@ -81,6 +81,15 @@ describe('the note of a data directory', () => {
     expect(data.differs(stateAt(7))).toBe(false);
   });
 
+  test.each([1, 2, 3])('names the newest mark before the last transaction at once (seed %i)', (seed) => {
+    const random = new Prng(seed);
+    const data = new OwnData('', 1e9);
+    for (const state of goOn(stateAt(5), 40, random).filter(() => random.chance(1, 2))) {
+      const note = noteFromText(data.wanted({ ...state, lastTransactionIndex: state.appliedIndex }, 0 as never));
+      expect(note?.marks).toEqual(state.history.marks.slice(-1));
+    }
+  });
+
   test('fits a log that has lost only what came after the last transaction', () => {
     const forked = goOn(stateAt(5), 5, new Prng(1)).at(-1)!;
     expect(new OwnData(fixture('data-note.txt'), 0).differs(forked)).toBe(false);

@@ -55,3 +55,13 @@ test('the state after a value is remembered as long as the value is', () => {
   const remembered = [1, 2, 3, 4].map((instance) => log.judgedAt(instanceId(instance))?.state.appliedIndex);
   expect(remembered).toEqual([undefined, 2, 3, undefined]);
 });
+
+test('a reader never starts in the middle of a transaction', async () => {
+  const store = { base: null, sampleAtOrBelow: async () => null } as unknown as LogStore;
+  const log = new AppliedLog(store, instanceId(9), async () => {});
+  const startWith = async (chunk: unknown) => {
+    const current = { ...initialState(), appliedIndex: instanceId(9), chunk: chunk as never };
+    return (await log.sampleFor(current.gtidSet, current)).state.appliedIndex;
+  };
+  expect([await startWith(null), await startWith({})]).toEqual([9, 0]);
+});

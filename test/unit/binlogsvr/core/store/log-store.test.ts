@@ -1,12 +1,23 @@
 import { fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { chmod, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  cp,
+  type FileHandle,
+  mkdir,
+  open as openFile,
+  readdir,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { instanceId, nodeId } from '../../../../../base/brands.ts';
 import { switchOff } from '../../../../../base/rules.ts';
-import { acceptorPath, statePath } from '../../../../../binlogsvr/core/store/directory.ts';
+import { acceptorPath, deleteOlderForgotten, statePath } from '../../../../../binlogsvr/core/store/directory.ts';
 import {
   decodeIdentity,
   encodeIdentity,
@@ -17,9 +28,11 @@ import {
 import { blockKey, CHECKPOINT_KEY } from '../../../../../binlogsvr/core/store/index-format.ts';
 import { LogIndex } from '../../../../../binlogsvr/core/store/log-index.ts';
 import { SegmentLogStore } from '../../../../../binlogsvr/core/store/log-store.ts';
+import { settleEnd } from '../../../../../binlogsvr/core/store/replay.ts';
 import { listSegments, segmentPath } from '../../../../../binlogsvr/core/store/segment-files.ts';
 import { SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN } from '../../../../../binlogsvr/core/store/segment-writer.ts';
 import { CONFIG_STATE } from '../../../../../binlogsvr/core/store/store-port.ts';
+import { eventually } from '../../../../support/wait.ts';
 import { logStoreContract, type StoreHarness } from './log-store-contract.ts';
 import { baseAt, logStorePurgeContract, reclaimAll, retained } from './log-store-purge-contract.ts';
 import {
@@ -117,6 +130,45 @@ describe('SegmentLogStore', () => {
       await expect(store.putMeta('k', 'v')).rejects.toMatchObject({ code: 'AMNESIA' });
       await store.close();
     }
+  });
+
+  it('the loss of the newest write is amnesia, also if the store was never closed', async () => {
+    await using copy = await TempDir.make();
+    await make(async (store) => {
+      await store.write([accepted(1, B1, 'a')]);
+      await eventually('a copy of the running store notices the loss', async () => {
+        await rm(copy.path, { recursive: true });
+        await cp(temp.path, copy.path, { recursive: true });
+        await loseRecord(copy.path, 1);
+        const opened = await SegmentLogStore.open(storeOptions(copy.path));
+        await opened.store.close();
+        return opened.report.amnesia === 'acceptor record 1 was durable, the newest one is 0';
+      });
+    });
+  });
+
+  it('keeps the newest damaged store, and every store whose history an operator has given up', async () => {
+    const kept = ['acceptor', 'acceptor.forgotten-3', 'acceptor.set-aside-1', 'acceptor.set-aside-2'];
+    for (const name of [...kept, 'acceptor.forgotten-1', 'acceptor.forgotten-2']) await mkdir(join(temp.path, name));
+    await deleteOlderForgotten(temp.path);
+    expect((await readdir(temp.path)).sort()).toEqual(kept);
+  });
+
+  it('deletes the segments beyond its end durably, so that a power cut cannot bring them back', async () => {
+    await make((store) => fill(store, 1, 3));
+    const folder = segmentsOf(temp.path);
+    const segments = await listSegments(folder);
+    await writeFile(segmentPath(folder, segments.at(-1)! + 1), 'torn');
+    await using handle = await openFile(folder);
+    const synced: number[] = [];
+    const spy = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(async function (this: FileHandle) {
+      synced.push((await this.stat()).ino);
+    });
+    await settleEnd(folder, { segment: segments.at(-1)!, offset: 0, position: 0 }, 0);
+    expect(await listSegments(folder)).toEqual(segments);
+    expect(synced).toContain((await handle.stat()).ino);
   });
 
   it('a later write proves a loss even without the hint', async () => {

@@ -141,3 +141,10 @@ describe('findGap', () => {
     expect(findGap({ ...checkpoint, seq: 10, open: [4, 9] }, seqs)).toBe(gap);
   });
 });
+
+it('takes no key for one of the log if a byte of it is out of range', () => {
+  const changed = (at: number, byte: number) => decodeLogKey(Buffer.from(entryKey).fill(byte, at, at + 1));
+  const classes = Array.from({ length: 256 }, (_, byte) => byte).filter((byte) => changed(9, byte) !== null);
+  expect(classes).toEqual(Object.values(RECORD_CLASS).sort());
+  expect([0, 1, 10].map((at) => changed(at, 0xff))).toEqual([null, null, null]);
+});
