@@ -135,3 +135,25 @@ describe('who votes', () => {
     expect(fresh).toMatchObject({ mayVote: false, reason: expect.stringContaining('learns the log') });
   });
 });
+
+test('a peer that is bound to the same list may have records, and one that is bound to another may not take part', () => {
+  const next = (change: Partial<PeerHello>) => decideBootstrap(UNBOUND, facts([hello(2, change), hello(3)])).next;
+  expect(next({ founders: LIST, empty: false })).toEqual(BOUND);
+  expect(next({ founders: LIST.with(0, member(1, 'earlier')) })).toBeNull();
+  expect(next({ founders: [...LIST, member(4)] })).toBeNull();
+});
+
+test('all founders record the same list, and a confirmed store takes no further step', () => {
+  expect(decideBootstrap(UNBOUND, facts([hello(2), hello(1)], { self: member(3) })).next).toEqual(BOUND);
+  const confirmed: Bootstrap = { kind: 'confirmed', founders: LIST };
+  expect(decideBootstrap(confirmed, facts([hello(2), hello(3)]))).toEqual({ next: null, reason: '' });
+});
+
+test('a store that the log has removed, does not name, or names as a learner has no vote', () => {
+  const members = [...LIST, { ...member(4), kind: 'learner' } as const];
+  const state = { ...initialState(), baseline: { node: nodeId(1), gtidSet: '' }, members, removed: [member(5)] };
+  for (const self of [member(4), member(5), member(6)]) {
+    const founded: Bootstrap = { kind: 'confirmed', founders: [self] };
+    expect(electorate(state, founded, '', self, [self.node])).toMatchObject({ members: LIST, mayVote: false });
+  }
+});

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { instanceId, nodeId } from '../../../../../base/brands.ts';
-import { newestState } from '../../../../../binlogsvr/core/members/config-state.ts';
+import { newestState, saveConfigState } from '../../../../../binlogsvr/core/members/config-state.ts';
 import { initialState, stateToJson } from '../../../../../binlogsvr/core/state/state-machine.ts';
 import { MemoryDisk, MemoryLogStore } from '../../../../support/fakes/memory-store.ts';
 import { World } from '../../log-world.ts';
@@ -42,4 +42,21 @@ it('a change of the voters that was applied before the process died is on disk f
   await store.close();
   const again = await open();
   expect(await newestState(again.store, { ...again.report, applied: null })).toMatchObject({ membersSince: 8 });
+});
+
+it.each([
+  [7, 8],
+  [9, 9],
+])('with a change at 8, and the applied state saved at %i, the log resumes at %i', async (saved, resumed) => {
+  const options = { disk: new MemoryDisk(), cluster: 'test', node: nodeId(1), storeId: 's', clockWall: () => 0 };
+  const { store, report } = await MemoryLogStore.open(options);
+  const stateAt = (index: number) => ({
+    ...initialState(),
+    appliedIndex: instanceId(index),
+    membersSince: instanceId(index < 8 ? 0 : 8),
+  });
+  await saveConfigState(store, stateAt(8));
+  const applied = { json: stateToJson(stateAt(saved)), appliedIndex: instanceId(saved) };
+  expect(await newestState(store, { ...report, applied })).toMatchObject({ appliedIndex: resumed, membersSince: 8 });
+  expect(await newestState(store, report)).toMatchObject({ membersSince: 8 });
 });

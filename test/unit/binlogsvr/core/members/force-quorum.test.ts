@@ -53,3 +53,10 @@ test('a store that is lost does not count, another one of the same node does', (
   expect(withoutLost(members, [store(2), store(3)]).map(({ node }) => node)).toEqual([1, 3]);
   expect(withoutLost(members, [])).toBe(members);
 });
+
+test('half of the voters may go on, but no node of a cluster without a log', () => {
+  expect(forceRefusal([store(2)], facts(2))).toBe('');
+  expect(forceRefusal([store(3), store(4)], facts(4, { connected: [store(2)] }))).toBe('');
+  const state = { ...facts(3).state, baseline: null };
+  expect(forceRefusal([store(2), store(3)], facts(3, { state }))).toContain('not been bootstrapped');
+});

@@ -32,3 +32,8 @@ test('a node without client ports has not moved, although the log leaves those p
   const running = { ...store, address: { ...address, ports: { rw: 0, ro: 0, dump: 0, mysql: 0, http: 0 } } };
   expect(movedMembers([{ ...store, address }], [running], new Map())).toEqual([]);
 });
+
+test("another node's address moves no member, and a member that has no known address gets one", () => {
+  expect(movedMembers([member], [{ ...store, node: nodeId(3), address: elsewhere }], new Map())).toEqual([]);
+  expect(movedMembers([store], [{ ...store, address: old }], new Map())).toEqual([{ ...store, address: old }]);
+});

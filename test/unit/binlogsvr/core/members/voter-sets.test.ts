@@ -60,3 +60,18 @@ it('are bounded: the oldest are forgotten', () => {
   expect(at(sets, 10)).toBeUndefined();
   expect(at(sets, 11)).toBe('s1');
 });
+
+it('the same voters after further changes are another set', () => {
+  const sets = VoterSets.from(null, state(0, 'a'));
+  const restored = VoterSets.from(sets.json(), state(30, 'a'));
+  expect([15, 31].map((i) => at(restored, i))).toEqual([undefined, 'a']);
+});
+
+it('have a stored form that does not change, and a damaged one is not used', () => {
+  const json = '[{"since":0,"voters":[{"node":1,"storeId":"a"}]},{"since":10,"voters":[{"node":1,"storeId":"b"}]}]';
+  const sets = VoterSets.from(null, state(0, 'a'));
+  sets.note({ ...state(10), members: [{ node: nodeId(1), storeId: 'b', election: 'prefer' }] });
+  expect(sets.json()).toBe(json);
+  for (const since of ['-1', '0.5', '"0"'])
+    expect(() => VoterSets.from(json.replace('"since":0', `"since":${since}`), state(10, 'b'))).toThrow();
+});
