@@ -48,6 +48,8 @@ describe.each([
     [['ALTER EVENT e DISABLE', 'ALTER EVENT e RENAME TO x.f'], ['`x`.`f`']],
     [['ALTER EVENT e DISABLE', 'ALTER EVENT e RENAME TO f ENABLE'], []],
     [['ALTER EVENT e DISABLE', 'DROP EVENT e'], []],
+    [['ALTER EVENT e RENAME TO f'], []],
+    [['ALTER EVENT f DISABLE', 'ALTER EVENT e RENAME TO f'], []],
     [['ALTER EVENT e DISABLE', 'ALTER EVENT x.e DISABLE', 'DROP DATABASE d'], ['`x`.`e`']],
     [['ALTER EVENT e DISABLE', 'CREATE TABLE t (id INT)'], ['`d`.`e`']],
   ])('%j', (statements, disabled) => {
@@ -115,6 +117,14 @@ describe('only from log version 3 on, the list follows a statement', () => {
   test('but no version follows one that is not the last event of its transaction', () => {
     const events = Buffer.concat([disable, definition('COMMIT').subarray(gtidBytes)]);
     expect([afterDefinition([], events), afterDefinitionBeforeVersion3([], events)]).toEqual([[], []]);
+  });
+
+  test('but no version follows one behind an event that belongs to no definition, or has no size', () => {
+    const [gtid, statement] = [disable.subarray(0, gtidBytes), disable.subarray(gtidBytes)];
+    const xid = encodeEvent({ type: EVENT_TYPE.XID, serverId: 1, body: Buffer.alloc(8) });
+    const empty = Buffer.from(userVariable).fill(0, 9, 13);
+    for (const head of [[userVariable], [gtid, xid], [gtid, empty]])
+      expect(afterDefinition([], Buffer.concat([...head, statement]))).toEqual([]);
   });
 
   test('that spells the name without its accents', () => {

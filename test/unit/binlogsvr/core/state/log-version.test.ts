@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest';
 import { instanceId, nodeId } from '../../../../../base/brands.ts';
-import { LOG_VERSION, logVersionObjection } from '../../../../../binlogsvr/core/state/log-version.ts';
+import {
+  LOG_VERSION,
+  logVersionObjection,
+  PEER_LOG_VERSION_MIN,
+  peerAgeObjection,
+} from '../../../../../binlogsvr/core/state/log-version.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../../../binlogsvr/core/state/state-machine.ts';
 
 const members = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
@@ -34,4 +39,13 @@ test('the state remembers the newest version of any value, accepted or not, and 
   expect(stateToJson(initialState())).not.toContain('logVersion');
   const newer = stateToJson({ ...state, logVersion: LOG_VERSION + 1 });
   expect(() => stateFromJson(newer)).toThrow(/reached version \d+, this build knows/);
+});
+
+test.each([
+  [LOG_VERSION, LOG_VERSION, true],
+  [LOG_VERSION - 1, LOG_VERSION, false],
+  [PEER_LOG_VERSION_MIN, 0, true],
+  [PEER_LOG_VERSION_MIN - 1, 0, false],
+])('a peer that knows version %i may connect to a log of version %i: %s', (known, reached, may) => {
+  expect(peerAgeObjection(2, known, reached) === null).toBe(may);
 });

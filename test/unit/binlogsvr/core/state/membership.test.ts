@@ -3,7 +3,9 @@ import { epochOf, instanceId, nodeId } from '../../../../../base/brands.ts';
 import {
   MEMBERS_MAX,
   memberOf,
+  memberStatus,
   REMOVED_MAX,
+  sameStores,
   VOTERS_MAX,
   votersOf,
 } from '../../../../../binlogsvr/core/state/membership.ts';
@@ -154,6 +156,18 @@ describe('accepted', () => {
     expect(state.removed.at(0)).toEqual({ node: 3, storeId: 'fresh0' });
   });
 
+  test('a replaced store is remembered as removed, unless it has only moved', () => {
+    const replacements = [member(4), member(3, 'voter', 'neutral', 'fresh'), member(3)];
+    const gone = [{ node: 3, storeId: 's3' }];
+    expect(replacements.map((each) => grow(open, replace(3, each)).removed)).toEqual([gone, gone, []]);
+  });
+
+  test('a newcomer may have the address of the member that it replaces, and the port of another host', () => {
+    const placed = (n: number, host: string): Member => ({ ...member(n), address: { host, rpc: 1 } });
+    const state = grow(open, addMember(placed(4, 'a')), addMember(placed(5, 'b')), replace(4, placed(6, 'a')));
+    expect(state.members.map(({ node }) => node)).toEqual([1, 2, 3, 6, 5]);
+  });
+
   test('whose epoch is closed may be removed though it was the last master', () => {
     const closed = grow(open, { kind: 'fence', epoch: epochOf(1), basedOnRenewal: 0, by: nodeId(2), release: false });
     expect(grow(closed, remove(1)).members).toEqual(founders.slice(1));
@@ -211,6 +225,14 @@ describe('refused, and nothing changes', () => {
       /become master/,
     ],
     ['the replacement of a stranger', open, replace(9, member(4)), /not a member/],
+    ['a removed store in the seat of another', removed3, replace(2, member(3)), /empty data directory/],
+    [
+      'a learner with another store in the seat of a voter',
+      learner4,
+      replace(3, member(4, 'voter', 'neutral', 'other')),
+      /has store s4, not other/,
+    ],
+    ['a witness in the seat of the last electable', only1, replace(1, member(1, 'witness')), /become master/],
     ['a voter in the seat of another', open, replace(3, member(2)), /already a voter/],
     ['a learner in the seat of a voter', open, replace(3, member(4, 'learner')), /cannot replace node/],
     ['a voter in the seat of a learner', learner4, replace(4, member(5)), /cannot replace node/],
@@ -260,4 +282,24 @@ describe('what older versions wrote', () => {
     expect(Object.keys(JSON.parse(stateToJson(open)))).not.toContain('removed');
     expect(JSON.parse(stateToJson(open)).members[0]).toEqual({ node: 1, storeId: 's1' });
   });
+});
+
+test('two lists have the same stores only if neither has one that the other lacks', () => {
+  const lists = [founders.toReversed(), founders.slice(1), [...founders, member(4)], founders.with(0, member(4))];
+  expect(lists.map((list) => sameStores(list, founders))).toEqual([true, false, false, false]);
+});
+
+test('a view shows the rules and the address of a member, and the defaults of a founder', () => {
+  const ports = { rw: 1, ro: 2, dump: 3, mysql: 4, http: 5 };
+  const rules = { kind: 'learner', election: 'never', maintenance: true } as const;
+  const id = { node: nodeId(4), storeId: 's4' };
+  const address = { host: 'h', rpc: 6 };
+  expect(memberStatus({ ...id, ...rules, address: { ...address, ports } })).toEqual({
+    ...id,
+    ...rules,
+    ...address,
+    ...ports,
+  });
+  expect(memberStatus(id)).toMatchObject({ kind: 'voter', election: 'neutral', maintenance: false, host: '', rw: 0 });
+  expect(memberOf(id, 'witness', 'prefer', null)).toStrictEqual({ ...id, kind: 'witness' });
 });

@@ -69,6 +69,7 @@ describe('the unresolved XA transactions', () => {
     for (const each of many) xa = afterXaStep(xa, step('commit', each.xid), gtid(1000), at(1000));
     expect(oldestXa(xa)?.from).toBe(900);
     xa = afterXaStep(xa, step('commit', 'x'), gtid(1001), at(1001));
+    expect(oldestXa(xa)?.from).toBe(900);
     xa = afterXaStep(xa, step('rollback', 'y'), gtid(1002), at(1002));
     expect(xa).toEqual({ ...NO_XA, last: gtid(1002) });
     expect(oldestXa(xa)).toBeNull();

@@ -7,8 +7,10 @@ import {
   changesVoters,
   decodeValue,
   encodeValue,
+  isAppend,
 } from '../../../../../binlogsvr/core/state/value-codec.ts';
 import type { LogValue } from '../../../../../binlogsvr/core/state/values.ts';
+import { XID_CHARS_MAX } from '../../../../../mysql/binlog/xa.ts';
 
 const big = Number.MAX_SAFE_INTEGER;
 const address = { host: 'db-4.example', rpc: 17000 };
@@ -155,4 +157,18 @@ test('bytes of a log from before members had a kind, a rule and an address read 
 
 test.each(['4a040a021807', '4a040a022007', '4a00'])('a member of no known kind, or none: %s', (hex) => {
   expect(outcome(Buffer.from(hex, 'hex'))).toBe('STORE_CORRUPT');
+});
+
+test('only an append is known as one by its first byte', () => {
+  for (const value of values) expect(isAppend(encodeValue(value))).toBe(value.kind === 'append');
+});
+
+test('an XID that is longer than MySQL allows is read as an unclear step, so the state never holds it', () => {
+  const read = (length: number) => {
+    const xa = { kind: 'prepare', xid: 'x'.repeat(length) } as const;
+    const part = { kind: 'part', gtid: 'u:1', first: true, last: true, crc: 0, events: Uint8Array.of(1), xa } as const;
+    return decodeValue(encodeValue({ kind: 'append', epoch: epochOf(1), follows: 0, items: [part] }));
+  };
+  expect(read(XID_CHARS_MAX)).toMatchObject({ items: [{ xa: { kind: 'prepare' } }] });
+  expect(read(XID_CHARS_MAX + 1)).toMatchObject({ items: [{ xa: { kind: 'unclear', xid: '' } }] });
 });
