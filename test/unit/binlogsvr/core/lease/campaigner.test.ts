@@ -10,7 +10,7 @@ const RIVAL = nodeId(2);
 const ballot = (round: number) => makeBallot(round, RIVAL);
 
 /** Returns node 3 after the epoch of node 1 has ended. It wins every campaign that it begins. */
-function candidate(roundTripMs = 0) {
+function candidate(roundTripMs = 0, voteless: string | null = null) {
   const clock = new HandClock();
   const conditions = new Conditions();
   const state = { epoch: 1, master: 1, open: false };
@@ -25,7 +25,7 @@ function candidate(roundTripMs = 0) {
     leading: () => campaignsAt.length > 0,
     campaigning: () => false,
     quorum: () => true,
-    voteless: () => null,
+    voteless: () => voteless,
     takeoverInMs: () => 3000,
     roundTripMs: () => roundTripMs,
     campaign: () => void campaignsAt.push(clock.now() - began),
@@ -102,4 +102,23 @@ test('a node does not campaign for a fence that its rival has already made', asy
   await pass(400);
   await led;
   expect(campaignsAt).toEqual([]);
+});
+
+test('a node that may not vote never campaigns, not even as master', async () => {
+  const { campaigner, state, campaignsAt } = candidate(0, 'its store is new');
+  await expect(campaigner.lead(5000)).rejects.toMatchObject({ code: 'NO_QUORUM' });
+  Object.assign(state, { master: 3, open: true });
+  for (const now of [0, 5000]) campaigner.tick(now);
+  expect(campaignsAt).toEqual([]);
+});
+
+test.each([
+  [3, true, 1],
+  [3, false, 0],
+  [1, true, 0],
+])('under master %i, with an open epoch: %s, node 3 begins %i campaigns by itself', (master, open, campaigns) => {
+  const { campaigner, state, campaignsAt } = candidate();
+  Object.assign(state, { master, open });
+  for (const now of [0, 5000, 10_000, 15_000]) campaigner.tick(now);
+  expect(campaignsAt).toHaveLength(campaigns);
 });

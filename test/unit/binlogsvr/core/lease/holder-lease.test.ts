@@ -101,6 +101,43 @@ describe('the holder’s lease', () => {
     expect(lease.remainingMs(at(200))).toBe(0);
   });
 
+  test('is not renewed in an epoch that was given up, even if an earlier epoch is given up later', () => {
+    const lease = new HolderLease(SELF, 3000);
+    for (const epoch of [2, 1]) lease.end(epoch);
+    for (const epoch of [1, 2]) expect(() => lease.proposing(renew(epoch, 1), at(0))).toThrow(/stepping down/);
+    lease.proposing(renew(3, 1), at(0));
+    lease.applied(renew(3, 1), true, state(3, 1), at(0));
+    lease.end(2);
+    expect(lease.remainingMs(at(0))).toBe(3000);
+  });
+
+  test.each([
+    ['a closed epoch', state(1, 0, 1, false), 0],
+    ['another master', state(1, 0, 2), 0],
+    ['a later epoch of the same master', state(3, 0), 0],
+    ['the same epoch', state(1, 5), 3000],
+  ])('after a snapshot with %s', (_, installed, remainingMs) => {
+    const lease = elected();
+    lease.installed(installed);
+    expect(lease.remainingMs(at(100))).toBe(remainingMs);
+  });
+
+  test("does not begin with another node's election or renewal, even if this node has proposed the same", () => {
+    const lease = new HolderLease(SELF, 3000);
+    for (const value of [elect(0), renew(1, 1)]) {
+      lease.proposing(value, at(0));
+      lease.applied(value, true, state(1, 0, 2), at(0));
+      expect(lease.remainingMs(at(0))).toBe(0);
+    }
+  });
+
+  test('forgets proposals that are never applied, and gets no lease from them', () => {
+    const lease = new HolderLease(SELF, 3000);
+    for (let renewal = 1; renewal <= 100; renewal += 1) lease.proposing(renew(1, renewal), at(0));
+    lease.applied(renew(1, 1), true, state(1, 1), at(0));
+    expect(lease.remainingMs(at(0))).toBe(0);
+  });
+
   test('a jump between wall and monotonic clock ends it, for good', () => {
     const lease = elected();
     expect(lease.remainingMs(at(300, 10_000))).toBe(0);

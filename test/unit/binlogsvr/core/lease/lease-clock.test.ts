@@ -67,6 +67,15 @@ describe('how long an election waits', () => {
     expect(clock.takeoverInMs(state(1, 1, true, 7), now(4029))).toBe(TAKEOVER); // forgotten: the longest wait
   });
 
+  test('of too many proposers of one renewal the earliest is forgotten, in whatever order they were heard of', () => {
+    const clock = clockWith();
+    const ages = Array.from({ length: 20 }, (_, i) => 100 * ((7 * i) % 20));
+    for (const [i, ageMs] of ages.entries()) clock.observe(key(1, 1, i), now(5000), ageMs);
+    for (const [i, ageMs] of ages.entries())
+      expect(clock.takeoverInMs(state(1, 1, true, i), now(5000))).toBe(ageMs < 800 ? TAKEOVER - ageMs : TAKEOVER);
+    expect(clock.takeoverInMs(state(1, 0, true, 1), now(5000))).toBe(TAKEOVER);
+  });
+
   test('a higher renewal of an earlier epoch is not newer', () => {
     const clock = clockWith([2, 0, 1000], [1, 50, 3000]);
     expect(clock.newest()).toMatchObject({ epoch: 2, renewal: 0 });

@@ -72,6 +72,8 @@ describe('what can be finalized', () => {
       [hello(2, null), ...all.slice(1)],
       /node 2 runs a PhxSQL version that does not support/,
     ],
+    ['one has not said which MySQL it has', NEW, at(), [hello(2, ''), ...all.slice(1)], /node 2 has not reported/],
+    ['a later one was', OLD, at('9.7'), [hello(2, '8.4.6'), hello(3, ''), hello(4, '8.4.6')], /finalized already/],
     ['it was already', NEW, at('9.7'), all, /finalized already/],
   ])('nothing: %s', (_, own, state, connected, reason) => {
     const found = seriesToFinalize(1, own, state, connected);
