@@ -1,11 +1,20 @@
 import { expect, test } from 'vitest';
 import { PhxError } from '../../../base/errors.ts';
+import { Prng } from '../../../base/prng.ts';
 import { encodeHeartbeat, encodeRotate, eventCrc, parseEventHeader } from '../../../mysql/binlog/binlog-event.ts';
 import { eventsOf } from '../../../mysql/binlog/event-splitter.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
-import { APPEND_BYTES_MAX, DumpReader, OversizedEvent } from '../../../sync/dump-reader.ts';
+import {
+  APPEND_BYTES_MAX,
+  type Batch,
+  type BinlogPosition,
+  CHUNK_BYTES,
+  DumpReader,
+  OversizedEvent,
+} from '../../../sync/dump-reader.ts';
 import { SyncMeters } from '../../../sync/meters.ts';
 import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/storage/binlog-bytes.ts';
+import { ScriptedBinlog } from './scripted-source.ts';
 
 const packet = (event: Buffer): Buffer => Buffer.concat([Buffer.from([0, 0xef, 0]), event]);
 
@@ -159,4 +168,86 @@ test('the bytes in flight are bounded, however large the window is', () => {
   }
   expect(bytes).toBeGreaterThanOrEqual(APPEND_BYTES_MAX);
   expect(bytes).toBeLessThan(2 * APPEND_BYTES_MAX);
+});
+
+test('a batch stops at the budget, of which the batches in flight have used a part', () => {
+  const { reader, commit } = readerWithFile();
+  for (let gno = 1; gno <= 20; gno += 1) commit(gno, 10_000);
+  const { bytes: each } = reader.take(1);
+  expect([reader.canTake(9, each), reader.canTake(9, each + 1)]).toEqual([false, true]);
+  expect([reader.take(4 * each).transactions, reader.take(6 * each + 1).transactions]).toEqual([3, 3]);
+});
+
+test('a heartbeat without a file or a position is not acked, and one at the same position of the next file is', () => {
+  const binlog = new ScriptedBinlog();
+  const reader = new DumpReader('');
+  expect(reader.packet(binlog.heartbeat({ file: '', position: 900 }))).toBeNull();
+  for (const file of ['binlog.000007', 'binlog.000008']) {
+    for (const each of binlog.begin(file)) reader.packet(each);
+    reader.applied(reader.take());
+    expect(reader.packet(binlog.heartbeat({ file, position: 0 }))).toBeNull();
+    expect(reader.packet(binlog.heartbeat())).toEqual(binlog.end);
+  }
+});
+
+test('in random streams, everything is appended once and in order, and an ack covers just what was applied', () => {
+  for (let seed = 1; seed <= 30; seed += 1) {
+    const random = new Prng(seed);
+    const binlog = new ScriptedBinlog();
+    const fileOf = (number: number): string => `binlog.00000${number}`;
+    const logIsIn = random.pick(['', fileOf(1)]);
+    const reader = new DumpReader(logIsIn);
+    /** The files and transactions that the log must still get. */
+    const owed: { name: string; end: BinlogPosition | null }[] = [];
+    const inFlight: Batch[] = [];
+    let files = 0;
+    const send = (packets: readonly Buffer[]): void => {
+      for (const each of packets) expect(reader.packet(each)).toBeNull();
+    };
+    const rotate = (): void => {
+      const name = fileOf(++files);
+      send(binlog.begin(name));
+      if (name !== logIsIn) owed.push({ name, end: null });
+    };
+    const commit = (): void => {
+      send(binlog.commit(random.chance(1, 15) ? 2 * CHUNK_BYTES : 1));
+      owed.push({ name: `${binlog.gno}`, end: binlog.end });
+    };
+    const beat = (): void => {
+      // mysqld may have skipped transactions that the log already has.
+      binlog.end = { ...binlog.end, position: binlog.end.position + 100 };
+      const ack = reader.packet(binlog.heartbeat(binlog.end, random.pick([1, 2])));
+      expect(ack, `seed ${seed}`).toEqual(owed.length === 0 ? binlog.end : null);
+    };
+    const take = (): void => {
+      if (reader.canTake(3)) inFlight.push(reader.take(random.pick([1, APPEND_BYTES_MAX])));
+    };
+    const apply = (): void => {
+      const batch = inFlight.shift();
+      if (batch === undefined) return;
+      const names = batch.items.flatMap((item) =>
+        item.kind === 'file' ? item.name : item.last ? item.gtid.split(':')[1] : [],
+      );
+      const done = owed.splice(0, names.length);
+      expect(names, `seed ${seed}`).toEqual(done.map(({ name }) => name));
+      expect(reader.applied(batch), `seed ${seed}`).toEqual(done.findLast(({ end }) => end !== null)?.end ?? null);
+    };
+    rotate();
+    for (let step = 0; step < 60; step += 1) {
+      random.pick([commit, commit, beat, beat, take, take, take, apply, apply, apply, rotate])();
+    }
+    for (let step = 0; step < 100; step += 1) for (const act of [take, apply]) act();
+    expect([owed, reader.idle, reader.pendingBytes, reader.inFlightBytes]).toEqual([[], true, 0, 0]);
+  }
+});
+
+test('an event that mysqld sends without a position does not move the acks behind it', () => {
+  const binlog = new ScriptedBinlog();
+  const reader = new DumpReader('');
+  const [rotate] = binlog.begin('binlog.000007');
+  const description = encodeFormatDescription(1, 0, 4);
+  description.writeUInt32LE(0, 13);
+  description.writeUInt32LE(eventCrc(description), description.length - 4);
+  for (const each of [rotate!, packet(description), ...binlog.commit()]) reader.packet(each);
+  expect(reader.applied(reader.take())).toEqual(binlog.end);
 });
