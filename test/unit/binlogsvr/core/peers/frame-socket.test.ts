@@ -7,7 +7,7 @@ import { Prng } from '../../../../../base/prng.ts';
 import { FrameSocket, RecordReader, recordOf } from '../../../../../binlogsvr/core/peers/frame-socket.ts';
 import { fromWire, toWire } from '../../../../../binlogsvr/core/peers/peer-codec.ts';
 import { HandClock } from '../../../../support/fakes/hand-clock.ts';
-import { MESSAGES } from './peer-messages.ts';
+import { encodeMessage, MESSAGES } from './peer-messages.ts';
 
 /** A pair of streams in memory has delivered everything by then. */
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -84,4 +84,40 @@ test('An idle peer stays connected, and a silent one is dropped.', async () => {
   await pass(10_000);
   expect(silent.errors).toEqual(['the peer has sent nothing for 2000 ms']);
   expect(idle).toEqual({ messages: [], errors: [] });
+});
+
+test.each(['end', 'close', 'error'] as const)("The socket's %s reaches the owner.", async (event) => {
+  const [theirs, ours] = duplexPair();
+  const seen: string[] = [];
+  new FrameSocket(ours, new HandClock()).on(event, () => seen.push(event));
+  if (event === 'end') new FrameSocket(theirs, new HandClock()).end();
+  else ours.destroy(event === 'error' ? new Error('the link is down') : undefined);
+  await nextTurn();
+  expect(seen).toEqual([event]);
+});
+
+test('A frame that cannot be encoded ends the connection, so that its loss is noticed.', async () => {
+  const [, ours] = duplexPair();
+  const socket = new FrameSocket(ours, new HandClock());
+  const heard = listenTo(socket);
+  socket.write(
+    {
+      get messages(): never {
+        throw new Error('the frame is invalid');
+      },
+    },
+    () => {},
+  );
+  await nextTurn();
+  expect([heard.errors.length, ours.destroyed]).toEqual([1, true]);
+});
+
+test('No frame is delivered behind one that cannot be decoded.', async () => {
+  const [theirs, ours] = duplexPair();
+  const heard = listenTo(new FrameSocket(ours, new HandClock()));
+  const good = encodeMessage(MESSAGES[0]!);
+  theirs.write(Buffer.concat([good, good.subarray(0, -1), good].map(recordOf)));
+  theirs.write(recordOf(good));
+  await nextTurn();
+  expect([heard.messages, heard.errors.length]).toEqual([[MESSAGES[0]], 1]);
 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { instanceId } from '../../../../../base/brands.ts';
-import { fromWire, toWire } from '../../../../../binlogsvr/core/peers/peer-codec.ts';
+import { fromWire, toWire, type WireMessage } from '../../../../../binlogsvr/core/peers/peer-codec.ts';
 import type { PeerMessage } from '../../../../../binlogsvr/core/peers/peer-transport.ts';
-import { B1 } from '../store/log-store-values.ts';
+import { B1, B2 } from '../store/log-store-values.ts';
 import { decodeMessages, encodeMessage, MESSAGES } from './peer-messages.ts';
 
 const nameOf = (message: PeerMessage): string =>
@@ -67,5 +67,86 @@ describe('messages between peers', () => {
     });
     const body = { ...(wire.recalled as object), instance: 8 };
     expect(() => fromWire({ body: 'recalled', recalled: body })).toThrow('7 in the answer about 8');
+  });
+});
+
+const sample = <Kind extends PeerMessage['kind']>(kind: Kind) =>
+  MESSAGES.find((message) => message.kind === kind) as Extract<PeerMessage, { kind: Kind }>;
+
+describe('the rarer forms of messages', () => {
+  const leaseAge = { epoch: 1, renewal: 2, ageMs: 30, incarnation: 4 };
+  const holds = [{ name: 'backup', from: instanceId(2), next: instanceId(5) }];
+
+  it.each<PeerMessage>([
+    { ...sample('nack'), reason: 'lease' },
+    { ...sample('nack'), reason: 'not-voter' },
+    { ...sample('promise'), accepted: [], leaseAge: null },
+    { ...sample('promisePart'), more: false, leaseAge: null },
+    { ...sample('learned'), leaseAge },
+    { ...sample('needs'), executed: instanceId(0) },
+    { ...sample('needs'), holds },
+    { ...sample('progress'), room: 'short' },
+    { ...sample('progress'), room: 'tight' },
+    { ...sample('progress'), readersWait: true },
+    { ...sample('progress'), heldUp: true },
+  ])('$kind arrives as it was sent (case %#)', (message) => {
+    expect(decodeMessages(encodeMessage(message))).toStrictEqual([message]);
+  });
+
+  it('a nack for a reason that only a newer peer knows is passed over', () => {
+    expect(fromWire({ body: 'nack', nack: { ballot: B1, promised: B2, reason: 'later' } })).toBeNull();
+  });
+});
+
+describe('messages that no peer can have sent', () => {
+  const receive = (kind: string, wire: WireMessage) => () => fromWire({ ...wire, body: kind } as WireMessage);
+  const refusal = expect.objectContaining({ code: 'PEER_REFUSED' });
+
+  it.each([
+    ['prepare', ['ballot', 'from']],
+    ['promise', ['ballot', 'chosenUpTo']],
+    ['promisePart', ['ballot', 'chosenUpTo', 'from']],
+    ['nack', ['ballot', 'promised']],
+    ['accept', ['ballot', 'chosenUpTo']],
+    ['accepted', ['ballot']],
+    ['commit', ['ballot', 'chosenUpTo']],
+    ['learn', ['from']],
+    ['learned', ['chosenUpTo']],
+    ['snapshot', ['index', 'total', 'offset']],
+    ['snapshotAsk', ['index', 'offset']],
+    ['needs', ['executed']],
+    ['successorSays', ['executed']],
+    ['progress', ['executed']],
+    ['recall', ['instance']],
+  ] as const)('%s is refused unless %j are whole numbers', (kind, fields) => {
+    for (const field of fields) {
+      const withValue = (value: number) => receive(kind, toWire({ ...sample(kind), [field]: value }));
+      for (const value of [-1, 0.5, 2 ** 53, Number.NaN])
+        expect(withValue(value), `${field} ${value}`).toThrow(refusal);
+      expect(withValue(0)).not.toThrow();
+    }
+  });
+
+  it('a part of a promise without the promise is refused', () => {
+    expect(receive('promisePart', { promisePart: { from: 1, more: false } })).toThrow(refusal);
+  });
+
+  it.each([
+    ['accept', 'entries'],
+    ['learned', 'entries'],
+    ['promise', 'accepted'],
+  ] as const)('%s is refused after any change of its values, their places or their ballots', (kind, field) => {
+    const body = toWire(sample(kind))[kind];
+    const [first, second] = sample('accept').entries;
+    const changes = [{ instance: 9 }, { ballot: B2 }, { value: Buffer.from('other') }, { value: [] }];
+    const changed = changes.flatMap((change) => [
+      [{ ...first, ...change }, second],
+      [first, { ...second, ...change }],
+    ]);
+    const withEntries = (entries: unknown) => receive(kind, { [kind]: { ...body, [field]: entries } });
+    expect(withEntries([first, second])).not.toThrow();
+    for (const entries of [...changed, [], [first], [second], [second, first]]) {
+      expect(withEntries(entries), JSON.stringify(entries)).toThrow(refusal);
+    }
   });
 });

@@ -56,3 +56,41 @@ test('A repeated request does not get a second large reply.', () => {
   ];
   expect([...replies, ...replies].flatMap(send)).toEqual([[1], 'promise', 'query', 'query']);
 });
+
+test('Large messages that differ all pass unchanged, and only their repeats are held back.', () => {
+  const value = Buffer.from(LARGE);
+  const messages = [1, 2].flatMap((number): PeerMessage[] => {
+    const entries = [entry(number, ballot(1, 1), LARGE)];
+    const common = { chosenUpTo: at(0), leaseAge: null };
+    const promise = { ...common, ballot: ballot(2, 2), accepted: entries, durableSeq: 1 };
+    return [
+      accept([number]),
+      { ...common, kind: 'learned', entries, firstRetained: 1 },
+      { ...promise, kind: 'promise' },
+      { ...promise, kind: 'promisePart', from: at(number), more: true },
+      { kind: 'snapshot', index: at(1), crc: 1, total: 9, offset: number, pieceCrc: 1, data: value },
+      { kind: 'recalled', instance: at(number), holding: { kind: 'chosen', value } },
+    ];
+  });
+  const wire: PeerMessage[] = [];
+  const filter = new RepeatFilter(
+    (_, message) => wire.push(message),
+    () => 1,
+  );
+  filter.peerUp(PEER);
+  for (const message of [...messages, ...messages]) filter.send(PEER, message);
+  expect(wire.splice(0, messages.length).map((message) => messages.indexOf(message))).toEqual([...messages.keys()]);
+  expect(wire).toEqual(messages.map(() => ({ kind: 'query', id: 1, behindBulk: true })));
+});
+
+test('Only a limited number of messages and queries is remembered.', () => {
+  const { filter, send } = link();
+  const value = 'x'.repeat(2048);
+  for (let instance = 1; instance <= 300; instance += 1) send(accept([instance], 1, value));
+  expect(send(accept([1], 1, value))).toEqual([[1]]);
+  for (let query = 1; query <= 100; query += 1) send(accept([1], 1, value));
+  filter.answered(PEER, 1);
+  expect(send(accept([1], 1, value))).toEqual(['query']);
+  filter.peerDown(PEER);
+  expect(send(accept([1], 1, value))).toEqual([[1]]);
+});

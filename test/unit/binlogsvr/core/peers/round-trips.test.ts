@@ -41,3 +41,17 @@ test('The round trip to a majority ignores a busy half minute, and a distant vot
   expect(trips.majorityMs([self, near, far])).toBe(80);
   expect(trips.majorityMs([self])).toBe(0);
 });
+
+test('Old samples are forgotten, and no round trip counts as longer than 600 ms.', async () => {
+  const clock = new HandClock();
+  const [self, peer] = [nodeId(1), nodeId(2)];
+  const trips = new RoundTrips({ clock, ask: () => 1, chosenUpTo: () => 0 });
+  trips.peerUp(peer);
+  for (const ms of [4, ...Array(32).fill(5000)]) {
+    await clock.pass(ms);
+    trips.answered(peer, 1);
+    await clock.pass(2000);
+    trips.tick(clock.now());
+  }
+  expect([trips.longestMs([peer]), trips.majorityMs([self, peer])]).toEqual([600, 600]);
+});
