@@ -1,4 +1,3 @@
-import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { encodeRotate } from '../../../mysql/binlog/binlog-event.ts';
@@ -77,7 +76,7 @@ test.each([1, 2, 3])(
         onPacket(Buffer.concat([Buffer.from([0, 0xef, 0]), events.shift()!]));
       expect(stream.reader.pendingBytes).toBeLessThanOrEqual(PENDING_BYTES_MAX + CHUNK_BYTES);
       if (seen.pauses > 0 && random.chance(2, 3)) appends.shift()?.();
-      await turn();
+      await new Promise(setImmediate);
       expect(failure).toBeNull();
       expect(seen.acked).toBe(seen.accepted);
     }
