@@ -1,15 +1,22 @@
 /** Named holds and consumers, on three replicated logs with a virtual clock. */
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { instanceId, nodeId } from '../../../../../base/brands.ts';
+import { PhxError } from '../../../../../base/errors.ts';
+import { silentLogger } from '../../../../../base/ports.ts';
 import { switchOff } from '../../../../../base/rules.ts';
-import { RESUME_MS } from '../../../../../binlogsvr/core/log/consumers.ts';
-import { NAMED_HOLDS_MAX } from '../../../../../binlogsvr/core/log/hold-keeper.ts';
+import { AppliedLog } from '../../../../../binlogsvr/core/log/applied-log.ts';
+import { Consumers, RESUME_MS } from '../../../../../binlogsvr/core/log/consumers.ts';
+import { HoldKeeper, NAMED_HOLDS_MAX } from '../../../../../binlogsvr/core/log/hold-keeper.ts';
 import { LOG_VERSION } from '../../../../../binlogsvr/core/state/log-version.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../../../binlogsvr/core/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../../binlogsvr/core/state/state-types.ts';
 import { decodeValue, encodeValue } from '../../../../../binlogsvr/core/state/value-codec.ts';
+import type { LogValue } from '../../../../../binlogsvr/core/state/values.ts';
+import { DEFAULT_PACE } from '../../../../../binlogsvr/core/upkeep-pace.ts';
 import type { MemberOutcome } from '../../../../../proto/binlogsvr-types.ts';
+import { HandClock } from '../../../../support/fakes/hand-clock.ts';
 import { World } from '../../log-world.ts';
+import { END, stateAt, storedLog } from './stored-log.ts';
 
 /** The log is purged in steps of 256 appends, and its cap is reached after about 1,000. */
 const APPEND_BYTES = 1000;
@@ -204,5 +211,111 @@ describe('a consumer', () => {
     expect([consumers.disconnect('other'), consumers.disconnect('tool')]).toEqual([0, 1]);
     expect(consumers.status()).toEqual([]);
     expect(consumers.needsOf('tool')).toEqual([]);
+  });
+});
+
+describe('the keeper of the master', () => {
+  const hold = (name: string, from: number, next = from) => ({ name, from: instanceId(from), next: instanceId(next) });
+
+  /** The log is purged up to 10. Each instance counts as 16 MiB, so a consumer's buffers hold up to four of them. */
+  async function keeper(capBytes = 2 ** 40) {
+    const { store } = await storedLog(10);
+    vi.spyOn(store, 'bytesFrom').mockImplementation(async (from) => (END + 1 - from) * 2 ** 24);
+    const clock = new HandClock();
+    const log = { state: { ...stateAt(END), logVersion: LOG_VERSION }, leads: true };
+    const propose = vi.fn(async (value: LogValue) => {
+      const { state, applied } = apply(log.state, instanceId(log.state.appliedIndex + 1), value);
+      log.state = state;
+      return applied;
+    });
+    const port = { clock, store, state: () => log.state };
+    const consumers = new Consumers(port);
+    const holds = new HoldKeeper({
+      ...port,
+      self: nodeId(1),
+      log: silentLogger,
+      pace: DEFAULT_PACE,
+      consumers,
+      applied: () => new AppliedLog(store, END, async () => {}),
+      purger: { capBytes, namedHolds: [] },
+      leading: () => log.leads,
+      propose,
+    });
+    const set = (name: string, executed: number, release = false) =>
+      holds.change({ name, gtidSet: stateAt(executed).gtidSet.toString(), release }, 1000);
+    const move = async (...reports: readonly ReturnType<typeof hold>[]) => {
+      await clock.pass(DEFAULT_PACE.purgeMs);
+      for (const [i, report] of reports.entries()) holds.heard(nodeId(i + 2), [report]);
+      holds.tick(clock.now());
+      await holds.close();
+      return log.state.holds.list;
+    };
+    return { store, log, propose, consumers, holds, set, move };
+  }
+
+  test('starts a hold at the last sample that its reader has, and changes no other hold', async () => {
+    const { log, set } = await keeper();
+    await Promise.all([set('c', 24), set('a', 5), set('b', 30), set('d', 30), set('b', 15), set('d', 30, true)]);
+    expect(log.state.holds.list).toEqual([hold('a', 11), hold('b', 16), hold('c', 21)]);
+  });
+
+  test.each([
+    [2 ** 40, 30, 27],
+    [2 ** 29, 30, 29],
+    [2 ** 40, 10, 11],
+  ])("with a cap of %i extends a consumer's hold after %i back to %i", async (capBytes, executed, from) => {
+    const { log, set } = await keeper(capBytes);
+    await set('cdc:tool', executed);
+    expect(log.state.holds.list).toEqual([hold('cdc:tool', from, executed + 1)]);
+  });
+
+  test('moves a hold to the earliest of the recent reports about it, and leaves the others', async () => {
+    const { set, move } = await keeper();
+    for (const name of ['archive', 'cdc:a', 'cdc:b']) await set(name, 15);
+    const [archive, b] = [hold('archive', 16), hold('cdc:b', 12, 16)];
+    expect(await move(hold('cdc:a', 20, 35), hold('cdc:a', 25, 30))).toEqual([archive, hold('cdc:a', 20, 30), b]);
+    expect(await move(hold('cdc:a', 33, 35))).toEqual([archive, hold('cdc:a', 31, 35), b]);
+    expect(await move(hold('cdc:a', 3, 5))).toEqual([archive, hold('cdc:a', 3, 5), b]);
+  });
+
+  test('reports for each hold what the consumers of its own account need', async () => {
+    const { consumers, holds, set } = await keeper();
+    for (const name of ['a', 'cdc:a', 'cdc:b']) await set(name, 15);
+    for (const [user, index] of [
+      ['a', 30],
+      ['a', 20],
+      ['c', 12],
+    ] as const)
+      consumers.attach({ user, address: '', serverId: 7, position: () => stateAt(index), close: () => {} });
+    expect(holds.report()).toEqual([hold('cdc:a', 21)]);
+  });
+
+  test('refuses a name that is too long, and still moves a hold when there is no room for another', async () => {
+    const { set } = await keeper();
+    for (const name of ['', 'a'.repeat(65), 'a\n']) expect(await set(name, 15)).toMatchObject({ accepted: false });
+    for (let i = 0; i < NAMED_HOLDS_MAX; i += 1) await set(`reader-${i}`, 15);
+    expect([await set('reader-0', 20), await set('new', 20)]).toMatchObject([{ accepted: true }, { accepted: false }]);
+  });
+
+  test('never says that a hold is kept unless the log has it, nor that it is not if that is unknown', async () => {
+    const { store, log, propose, set } = await keeper();
+    const outcome = () =>
+      set('a', 15).then(
+        ({ accepted, code }) => `${accepted} ${code}`,
+        ({ code }) => `throws ${code}`,
+      );
+    for (const code of ['BUSY', 'NOT_LEADER', 'TIMEOUT', 'UNAVAILABLE'] as const) {
+      propose.mockRejectedValueOnce(new PhxError(code, 'not applied'));
+      expect(await outcome()).toBe(`${code === 'BUSY' || code === 'NOT_LEADER' ? false : 'throws'} ${code}`);
+    }
+    propose.mockResolvedValueOnce({ accepted: false, code: 'WRONG_EPOCH', reason: '' } as never);
+    expect(await outcome()).toBe('false WRONG_EPOCH');
+    vi.spyOn(store, 'sampleAtOrBelow').mockRejectedValueOnce(new PhxError('STORE_IO', 'the disk is gone'));
+    expect(await outcome()).toBe('throws STORE_IO');
+    expect(log.state.holds.list).toEqual([]);
+    expect([await outcome(), await outcome(), log.state.holds.version]).toEqual(['true ', 'true ', 1]);
+    // A node that does not lead may not have seen the hold's release.
+    log.leads = false;
+    expect(await outcome()).toBe('false NOT_LEADER');
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { epochOf, instanceId, nodeId } from '../../../../../base/brands.ts';
-import { LogHold } from '../../../../../binlogsvr/core/log/log-hold.ts';
+import { HOLD_MS_MAX, LogHold } from '../../../../../binlogsvr/core/log/log-hold.ts';
 import { DumpStream } from '../../../../../binlogsvr/dump/dump-stream.ts';
 import { GtidSet } from '../../../../../mysql/gtid/gtid-set.ts';
 import { AppendGate } from '../../../../../sync/append-gate.ts';
@@ -99,6 +99,49 @@ describe('a held log', () => {
     expect(() => hold.hold({ ...where(log), appendSeq: log.state.appendSeq - 1 }, 500)).toThrow(
       expect.objectContaining({ code: 'BUSY' }),
     );
+  });
+
+  it('is not moved to an earlier place, or taken for another epoch', () => {
+    const { log, hold } = held();
+    const later = { ...where(log), appendSeq: 5 };
+    expect(() => hold.hold(where(log, 2), 500)).toThrow(expect.objectContaining({ code: 'WRONG_EPOCH' }));
+    const id = hold.hold(later, 500);
+    expect(() => hold.hold({ ...later, appendSeq: 4 }, 500, id)).toThrow('already advanced');
+    expect(hold.end(id)).toBe(true);
+  });
+
+  it('outlasts changes within its epoch and the time of the hold before it, but not the longest time', async () => {
+    const { log, hold, clock, renew } = held();
+    const first = hold.hold(where(log), 500);
+    hold.hold(where(log), 10 * HOLD_MS_MAX, first);
+    renew();
+    const beyond = () => hold.readLog(log.state.appliedIndex, 1000);
+    await clock.pass(HOLD_MS_MAX - 1);
+    expect(await beyond()).toEqual([]);
+    expect(log.listeners.size).toBe(1);
+    await clock.pass(1);
+    expect(await beyond()).toHaveLength(1);
+  });
+
+  it('does not count as kept if its node began to take over unnoticed', () => {
+    const { log, hold, asked } = held();
+    const id = hold.hold(where(log), 500);
+    asked.takesOver = true;
+    expect(hold.end(id)).toBe(false);
+  });
+
+  it('wakes a reader that is before the held position, and none that is at it', async () => {
+    const { log, hold, clock, renew } = held();
+    const { at } = where(log);
+    hold.hold(where(log), 1000);
+    renew();
+    const woken: number[] = [];
+    for (const beyond of [at - 1, at])
+      void hold.waitApplied(instanceId(beyond), new AbortController().signal).then(() => woken.push(beyond));
+    await clock.pass(999);
+    expect(woken).toEqual([at - 1]);
+    await clock.pass(1);
+    expect(woken).toEqual([at - 1, at]);
   });
 
   it('a reader that waits and leaves is let go', async () => {

@@ -3,6 +3,7 @@ import { instanceId, nodeId } from '../../../../../base/brands.ts';
 import { Prng } from '../../../../../base/prng.ts';
 import { switchOff } from '../../../../../base/rules.ts';
 import {
+  DEFAULT_PURGE,
   decidePurge,
   leftBehindBy,
   type Need,
@@ -142,4 +143,41 @@ test('for any facts, most voters hold what is purged, and no reader loses what i
     ]);
   }
   expect(purges).toBeGreaterThan(200);
+});
+
+test('for any facts, the log goes exactly as far as no limit, member or reader forbids', () => {
+  const wrong: number[] = [];
+  for (let seed = 1; seed <= 5000; seed += 1) {
+    const random = new Prng(seed);
+    const some = (bound = 10) => instanceId(random.below(bound));
+    const several = <T>(most: number, make: (i: number) => T) =>
+      Array.from({ length: random.below(most + 1) }, (_, i) => make(i));
+    const [purged, aged, sized, capped] = [some(4), some(), some(), random.chance(1, 2) ? none : some()];
+    const needs = several(4, (i) => ({
+      node: nodeId(i + 1),
+      executed: random.chance(1, 8) ? null : some(),
+      votes: random.chance(3, 4),
+      lacksData: random.chance(1, 8),
+    }));
+    const holds = several(1, () => ({ name: 'a clone', from: some() }));
+    const named = several(2, () => some()).map((from) => ({ name: 'a', from, next: instanceId(from + some(3)) }));
+    const voters = needs.filter(({ votes }) => votes);
+    const mayGo = (instance: number): boolean => {
+      const copies = voters.filter(({ executed, lacksData }) => !lacksData && (executed ?? 0) >= instance);
+      if (voters.length > 0 && copies.length * 2 <= voters.length) return false;
+      if (holds.some(({ from }) => from <= instance)) return false;
+      const isNeeded =
+        needs.some(({ executed }) => executed === null || (executed >= purged && executed < instance)) ||
+        named.some(({ from, next }) => next > purged && from <= instance);
+      return instance <= capped || (!isNeeded && (instance <= aged || instance <= sized));
+    };
+    let upTo: number = purged;
+    while (mayGo(upTo + 1)) upTo += 1;
+    if (decidePurge({ purged, aged, sized, capped, needs, holds, named }).upTo !== upTo) wrong.push(seed);
+  }
+  expect(wrong).toEqual([]);
+});
+
+test('by default the log is kept for three days or 4 GiB, and up to 16 GiB for a member that is away', () => {
+  expect(DEFAULT_PURGE).toEqual({ keepMs: 259_200_000, keepBytes: 2 ** 32, capBytes: 2 ** 34 });
 });

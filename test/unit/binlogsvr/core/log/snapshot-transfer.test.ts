@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { instanceId, monoMs, type NodeId, nodeId } from '../../../../../base/brands.ts';
 import { silentLogger } from '../../../../../base/ports.ts';
 import { Prng } from '../../../../../base/prng.ts';
-import { SnapshotReceiver } from '../../../../../binlogsvr/core/log/snapshot-receiver.ts';
+import { SNAPSHOT_BYTES_MAX, SnapshotReceiver } from '../../../../../binlogsvr/core/log/snapshot-receiver.ts';
 import { SNAPSHOT_PIECE_BYTES, SnapshotSender } from '../../../../../binlogsvr/core/log/snapshot-sender.ts';
 import type { SnapshotAsk, SnapshotPiece } from '../../../../../binlogsvr/core/peers/peer-transport.ts';
 import { initialState, stateToJson } from '../../../../../binlogsvr/core/state/state-machine.ts';
@@ -170,4 +170,65 @@ describe('a snapshot transfer', () => {
     expect(large.run((piece) => ({ ...piece, total: 2 ** 30 }))).toBeNull();
     expect(large.receiver.receiving).toBeNull();
   });
+});
+
+/** Returns all pieces of a snapshot. */
+function piecesOf(base: PurgePoint): SnapshotPiece[] {
+  const pieces: SnapshotPiece[] = [];
+  const sender = new SnapshotSender(
+    () => base,
+    (_, piece) => pieces.push(piece),
+  );
+  sender.begin(NODE2);
+  const { index, crc, total } = pieces[0] as SnapshotPiece;
+  for (let offset = SNAPSHOT_PIECE_BYTES; offset < total; offset += SNAPSHOT_PIECE_BYTES)
+    sender.answer(NODE2, { kind: 'snapshotAsk', index, crc, offset });
+  return pieces;
+}
+
+describe('a receiver of three pieces', () => {
+  const base = bigBase(500, 400_000);
+  const [first, second, third] = piecesOf(base) as [SnapshotPiece, SnapshotPiece, SnapshotPiece];
+  const give = (link: Link, ...pieces: readonly SnapshotPiece[]) =>
+    pieces.flatMap((piece) => link.receiver.piece(NODE1, piece, monoMs(0))?.base.appliedIndex ?? []);
+
+  test('takes each only in its turn, and none of another snapshot of the same instance', () => {
+    const other = piecesOf({ ...base, formatDescription: `AAAA${base.formatDescription}` });
+    const link = new Link();
+    expect(give(link, third, first, first, third, ...other, second, second)).toEqual([]);
+    expect(link.asks.map(({ ask }) => ask.offset / SNAPSHOT_PIECE_BYTES)).toEqual([0, 1, 2]);
+    expect(give(link, third)).toEqual([500]);
+  });
+
+  test.each([499, 500, 501])('takes them only if its own log ends before 500. It ends at %i', (settled) => {
+    const link = Object.assign(new Link(), { settled });
+    expect(give(link, first, second, third)).toEqual(settled < 500 ? [500] : []);
+  });
+
+  test('drops a snapshot that ends elsewhere than its pieces say, or that has another checksum', () => {
+    for (const change of [{ index: instanceId(501) }, { crc: 1 }])
+      expect(give(new Link(), ...[first, second, third].map((piece) => ({ ...piece, ...change })))).toEqual([]);
+  });
+
+  test('holds no more than the announced size, and no more than its limit', () => {
+    const link = new Link();
+    give(link, { ...first, total: SNAPSHOT_BYTES_MAX + 1 });
+    expect(link.receiver.receiving).toBeNull();
+    give(link, { ...first, total: SNAPSHOT_BYTES_MAX });
+    expect(link.receiver.receiving?.total).toBe(64 * 1024 * 1024);
+    const small = new Link();
+    give(small, first, second, { ...second, offset: third.offset });
+    expect(give(small, third)).toEqual([500]);
+  });
+});
+
+test('a sender starts over if it is asked for a part of another snapshot, or for one beyond the end', () => {
+  const link = new Link();
+  link.bases.set(NODE1, bigBase(500, 100));
+  const sender = link.senders.get(NODE1) as SnapshotSender;
+  sender.begin(NODE2);
+  const { index, crc, total } = link.pieces.pop()!.piece;
+  for (const change of [{}, { index: instanceId(499) }, { crc: 1 }, { offset: total }])
+    sender.answer(NODE2, { kind: 'snapshotAsk', index, crc, offset: 7, ...change });
+  expect(link.pieces.map(({ piece }) => piece.offset)).toEqual([7, 0, 0, 0]);
 });

@@ -67,6 +67,18 @@ describe('which value was chosen', () => {
     expect(prove({ 2: accepted(6, 'v') }, { own: learned }), 'learned, not accepted').toContain('waits');
   });
 
+  it('the checksum alone proves nothing, and the own record does not count above the highest ballot heard', () => {
+    const fitsAll = { ballot: ballot(5), fits: () => true };
+    expect(prove({ 2: accepted(4, 'w') }, { own: fitsAll })).toContain('waits');
+    expect(prove({ 2: nothing }, { own: fitsAll })).toContain('waits');
+    expect(prove({ 2: accepted(6, 'w'), 3: accepted(6, 'w') }, { own: fitsAll, voters: null })).toContain('waits');
+  });
+
+  it('the highest ballot is taken from the voters only, in whichever order they answer', () => {
+    expect(prove({ 2: accepted(5, 'v'), 3: accepted(4, 'w') })).toBe('v');
+    expect(prove({ 2: accepted(5, 'v'), 3: nothing, 4: accepted(9, 'w') })).toBe('v');
+  });
+
   it('less than a majority proves nothing', () => {
     expect(prove({ 2: accepted(5, 'v') })).toBe(
       'waits for 2 of the 3 acceptors that decided it to say what they accepted, 1 did; not yet: 3',
