@@ -60,3 +60,40 @@ test('a process that was frozen believes neither its old connections nor the ren
   Object.assign(world, { quorum: true, end: 70 });
   expect([at(69), at(70)]).toEqual([{ ...CURRENT, ms: 31_250 }, CURRENT]);
 });
+
+test('a loss of contact counts from before it could be noticed, and so does what was missed meanwhile', () => {
+  const { world, contact, pass, at } = node();
+  world.quorum = false;
+  expect([at(10), contact.isCurrentAt(instanceId(10))]).toEqual([{ ...CURRENT, cutOff: true, ms: 2750 }, false]);
+  world.end = 20;
+  pass(5000);
+  world.quorum = true;
+  expect([at(19), at(20)]).toEqual([{ ...CURRENT, ms: 7750 }, CURRENT]);
+});
+
+test('a node is not current before its first contact, or before it has the log that it found then', () => {
+  const world = { now: 5000, quorum: false };
+  const contact = new LogContact({
+    clock: { ...systemClock, now: () => monoMs(world.now) },
+    lease: DEFAULT_LEASE,
+    quorum: () => world.quorum,
+    hasPeers: () => true,
+    logEnd: () => instanceId(10),
+  });
+  world.now += 100;
+  expect(contact.stalenessAt(instanceId(10))).toEqual({ cutOff: true, ms: 100, unbounded: true });
+  world.quorum = true;
+  expect([9, 10].map((index) => contact.isCurrentAt(instanceId(index)))).toEqual([false, true]);
+  world.quorum = false;
+  expect(contact.isCurrentAt(instanceId(10))).toBe(false);
+});
+
+test('a renewal keeps a node without a majority in contact only for as long as a loss can go unnoticed', () => {
+  const { world, contact, pass, at } = node();
+  contact.renewed(500);
+  world.quorum = false;
+  pass(1750);
+  expect(at(10).cutOff).toBe(false);
+  pass(250);
+  expect(at(10).cutOff).toBe(true);
+});
