@@ -1,6 +1,6 @@
 // Closes a mysqld whose sessions and writers are drawn at random. No client may be left when the epoch ends (I5).
 
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { awaitRollbacks, closeAsPlanned } from '../../../../agent/roles/rollbacks.ts';
 import type { AgentContext } from '../../../../agent/shared/context.ts';
 import { silentLogger } from '../../../../base/ports.ts';
@@ -86,4 +86,12 @@ test.each([
   };
   const ended = awaitRollbacks(mysqld.context, progress as never, () => (polls < 3 ? null : objection));
   expect([await ended.then(() => true).catch(() => false), mysqld.readOnly, polls]).toEqual([succeeds, succeeds, 3]);
+});
+
+test('sessions are ended in groups of a limited size', async () => {
+  const mysqld = new Mysqld();
+  for (let id = 1; id <= 450; id += 1) mysqld.open.add(id);
+  using work = vi.spyOn(mysqld.context.admin, 'work');
+  expect([await mysqld.close(), mysqld.open.size]).toEqual(['read-only', 0]);
+  expect(Math.max(...work.mock.calls.map(([statements]) => statements.length))).toBe(200);
 });
