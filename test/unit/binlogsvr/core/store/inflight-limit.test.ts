@@ -44,6 +44,14 @@ describe('the bytes in flight', () => {
     expect(underBulk(slow, MiB, 40).bytesMax).toBe(FLIGHT_BYTES_MAX);
   });
 
+  it('follow the last eight batches, and remember no more', () => {
+    expect(underBulk(MIDDLE, MiB, 20).recent).toHaveLength(8);
+  });
+
+  it('shrink after a batch that was a small part of them, if it took long', () => {
+    expect(afterBatch(FLIGHT_START, { bytes: 600_000, ms: 60 }).bytesMax).toBe(1_000_000);
+  });
+
   it('at most double from one batch to the next', () => {
     expect(afterBatch(MIDDLE, { bytes: MiB, ms: 0 }).bytesMax).toBe(2 * MiB);
   });

@@ -1,5 +1,6 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Level } from 'level';
 import { describe, expect, it } from 'vitest';
 import { instanceId } from '../../../../../base/brands.ts';
 import { acceptorPath, statePath } from '../../../../../binlogsvr/core/store/directory.ts';
@@ -52,6 +53,33 @@ describe('the check of every table block', () => {
     expect(unnoticed.filter((at) => at < -48 || at >= -8)).toEqual([]);
   });
 
+  it('notices damage in any block of any table, and refuses a table that is compressed', async () => {
+    await using temp = await TempDir.make(true);
+    const value = Buffer.alloc(9000, 'x');
+    const ops = Array.from({ length: 9 }, (_, i) => ({ type: 'put' as const, key: Buffer.alloc(120 + i, 1), value }));
+    const [plain, compressed] = [join(temp.path, 'plain'), join(temp.path, 'compressed')];
+    const compressing = new Level<Uint8Array, Uint8Array>(compressed, {
+      keyEncoding: 'view',
+      valueEncoding: 'view',
+      compression: true,
+    });
+    for (const db of [await openDatabase(plain, true), compressing as Database]) {
+      await db.batch(ops);
+      await db.compactRange(Buffer.from([0]), Buffer.from([255]));
+      await db.close();
+    }
+    expect([await damagedTable(plain), await damagedTable(compressed)]).toEqual([
+      null,
+      expect.stringContaining('compressed'),
+    ]);
+    const table = await readFile(await tableIn(plain));
+    for (let at = 0; at < table.length - 48; at += 4001) {
+      expect(damageOf(Buffer.from(table).fill((table[at] as number) ^ 1, at, at + 1)), `byte ${at}`).not.toBeNull();
+    }
+    await writeFile(join(plain, '999999.sst'), table.subarray(-47));
+    expect(await damagedTable(plain)).toBe('999999.sst: no footer');
+  });
+
   it('a suspect store with a damaged table is amnesia, before LevelDB reads it, and can be set aside', async () => {
     await using temp = await TempDir.make(true);
     await inTables(temp.path);
@@ -73,6 +101,7 @@ describe('the check of every table block', () => {
     await flip(await tableIn(statePath(temp.path)), 40);
     const { store, report } = await SegmentLogStore.open({ ...storeOptions(temp.path), suspect: true });
     expect(report).toMatchObject({ amnesia: null, durableSeq: 300 });
+    expect(await damagedTable(statePath(temp.path)), 'LevelDB never reads the damaged table').toBeNull();
     await store.close();
   });
 });

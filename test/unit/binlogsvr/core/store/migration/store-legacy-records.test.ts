@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Ballot, instanceId, nodeId } from '../../../../../../base/brands.ts';
 import { CHOSEN_BALLOT } from '../../../../../../binlogsvr/core/paxos/types.ts';
+import { seal } from '../../../../../../binlogsvr/core/store/bytes.ts';
 import { decodeIdentity, encodeIdentity, IDENTITY_KEY } from '../../../../../../binlogsvr/core/store/identity.ts';
 import {
   decodeCheckpoint,
@@ -10,8 +11,10 @@ import {
   decodeLogKey,
   encodeLogKey,
   findGap,
+  fitsLegacySlot,
   type LegacyCheckpoint,
   type LegacySlot,
+  legacyBallotIn,
   RECORD_CLASS,
 } from '../../../../../../binlogsvr/core/store/migration/legacy-records.ts';
 import {
@@ -110,6 +113,47 @@ describe('store records, format version 1', () => {
         expect(decode(other, record)).toBeNull();
       }
     }
+  });
+
+  it('refuses a record of an unknown form, even with the right checksum', () => {
+    const sealed = (key: Buffer, type: number, length: number): Buffer =>
+      seal(key, Buffer.alloc(length).fill(type, 4, 5));
+    expect(decodeEntry(entryKey, sealed(entryKey, 0, 13))?.value).toHaveLength(0);
+    expect(decodeEntry(entryKey, sealed(entryKey, 0, 12))).toBeNull();
+    expect(decodeEntry(entryKey, sealed(entryKey, 1, 20))).toBeNull();
+    for (const [type, length] of [
+      [1, 12],
+      [1, 14],
+      [0, 13],
+      [3, 13],
+    ] as const) {
+      expect(decodeJournal(journalKey, sealed(journalKey, type, length))).toBeNull();
+    }
+    for (const length of [1027, 1029]) expect(decodeLegacyBlock(blockKey, sealed(blockKey, 0, length))).toBeNull();
+    const longKey = Buffer.concat([checkpointKey, Buffer.alloc(1)]);
+    expect(decodeLogKey(longKey)).toBeNull();
+    expect(decodeCheckpoint(longKey, encodeCheckpoint(longKey, checkpoint))).toBeNull();
+  });
+
+  it('does not take a fact that is as long as a promise for one', () => {
+    const fact = { kind: 'meta', key: 'k', value: '' } as const;
+    expect(decodeJournal(journalKey, encodeJournal(journalKey, fact))).toEqual(fact);
+  });
+
+  it('tells the ballot of a damaged entry only if that can be one, and knows which value fits its slot', () => {
+    const [ballot, value] = [515 as Ballot, Buffer.from('hello')];
+    const record = encodeEntry(entryKey, ballot, value);
+    const damaged = [
+      record.subarray(0, 13),
+      record.subarray(0, 12),
+      Buffer.from(record).fill(1, 4, 5),
+      Buffer.from(record).fill(255, 5, 6),
+    ];
+    expect(damaged.map(legacyBallotIn)).toEqual([ballot, null, null, null]);
+    const slot = slotOf(2 ** 40 + 3, record);
+    expect(fitsLegacySlot(slot, instanceId(7), ballot, value)).toBe(true);
+    expect(fitsLegacySlot(slot, instanceId(7), 516 as Ballot, value)).toBe(false);
+    expect(fitsLegacySlot({ ...slot, length: 4 }, instanceId(7), ballot, value)).toBe(false);
   });
 
   it('keys order by position, then class, then number', () => {
