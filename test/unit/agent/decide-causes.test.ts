@@ -109,6 +109,12 @@ const CAUSES: readonly (readonly [string, Observation, object, readonly Change[]
     [ofChannel({ applierFailed: true })],
   ],
   [
+    'a batch has failed',
+    given(stopped, ofChannel({ batched: true, applierFailed: true }), own({ attachedMs: 501 })),
+    { do: 'becomeReplica' },
+    [ofChannel({ batched: false }), ofChannel({ applier: true }), ofView({ needsClone: 'it lacks 1-4' })],
+  ],
+  [
     'the applier keeps refusing a transaction',
     given(stopped, ofChannel({ refusal: 'a syntax error' }), ofMysqld({ refusals: REFUSALS_MAX })),
     { do: 'fail' },

@@ -1,12 +1,13 @@
 // Checks what the agent needs to know before it attaches mysqld, or finds its data unfit (I6, I9, I10).
 
 import { describe, expect, test } from 'vitest';
+import { DeclaredGtids } from '../../../../agent/recovery/declared-gtids.ts';
 import { attach, becomeReplica, takeOffline } from '../../../../agent/recovery/recovery.ts';
 import { PhxError } from '../../../../base/errors.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { Channel } from '../../../../mysqld/mysqld-admin.ts';
 import { T } from '../../../script/scripted-mysqld.ts';
-import { channel } from '../decide-cases.ts';
+import { channel, SET } from '../decide-cases.ts';
 import { fail, LoneAgent, setOf } from '../lone-agent.ts';
 
 type Change = (agent: LoneAgent) => unknown;
@@ -139,6 +140,20 @@ test.each<[Partial<Channel>, boolean]>([
   await agent.outcome(attach(agent.context));
   // Only a transaction that the applier has refused counts towards a re-clone.
   expect([agent.did('START REPLICA'), agent.context.watch.refusals]).toEqual([isReplaced, 0]);
+});
+
+test('declared GTIDs are removed offline and durably, and only once before the next attachment', async () => {
+  const agent = await LoneAgent.as('replica');
+  await agent.mysqld.unlogged.write('a dump');
+  const declared = new DeclaredGtids(agent.context);
+  const removal = (gtids = SET) => agent.outcome(declared.remove(gtids));
+  expect(await removal(`${SET},${T(3).gtid}`)).toBe('done');
+  expect([await removal(), await removal()]).toEqual(['MysqldUnsafeError', 'done']);
+  const steps = ['offline_mode = ON', 'trx_commit = 1', 'super_read_only = OFF', `IN ('${SET.split(':')[0]}')`];
+  expect(agent.order(...steps)).toEqual(steps);
+  declared.attached();
+  agent.before('DELETE', fail);
+  expect(await removal()).toBe('MysqldUnsafeError');
 });
 
 test('data that is unfit is taken offline', async () => {

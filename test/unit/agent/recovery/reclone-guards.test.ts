@@ -163,7 +163,8 @@ describe('a node does not clone by itself', () => {
 
   test('if mysqld ends while the node stops, cannot use its socket, or has started in between', async () => {
     const s = await scene();
-    await crashes(s, 'Another process with pid 7 is using unix socket file.');
+    await crashes(s, 'Another process with pid 7 is using unix socket file.', 2);
+    await crashes(s, "unknown variable 'x=1'", 3);
     await crashes(s, '', 2);
     await s.recloner.settled(s.context);
     await crashes(s, '', 2);
@@ -291,7 +292,7 @@ describe('data is thrown away for a faster clone', () => {
   async function wantsClone(stages: readonly Facts[], policy: Partial<ReclonePolicy> = {}, change?: Change) {
     const s = await scene(policy);
     ofMaster({ dataBytes: 1 })(s);
-    change?.(s);
+    await change?.(s);
     let now = 0;
     for (const { beganEmpty = true, role = 'replica', executed = '' } of stages) {
       const watch = { beganEmpty, probe: { gtidExecuted: executed } };
@@ -313,6 +314,25 @@ describe('data is thrown away for a faster clone', () => {
     expect(await wantsClone([{ executed: setOf(1, 2) }, {}])).toBe(false);
     expect(await wantsClone([{}, { role: 'master' }])).toBe(false);
     expect(await wantsClone([{}, { role: 'master' }, {}])).toBe(false);
+  });
+
+  test('not by a node that has become master while it asked the others', async () => {
+    const s = await scene();
+    ofMaster({ dataBytes: 1 })(s);
+    let now = 0;
+    const watch = { beganEmpty: true, probe: { gtidExecuted: '' } };
+    const as = (role: string) => ({ ...s.context, clock: { now: () => now }, role: () => role, watch }) as never;
+    await s.recloner.settled(as('replica'));
+    s.recloner.watchReplay(as('replica'));
+    await s.agent.clock.pass(0);
+    now += 60_000;
+    for (const role of ['replica', 'master']) s.recloner.watchReplay(as(role));
+    await s.agent.clock.pass(0);
+    expect(s.recloner.facts(now).cloneIsFaster).toBeNull();
+  });
+
+  test('not by a node that is being cloned already', async () => {
+    expect(await wantsClone([{}], {}, (s) => s.take({}))).toBe(false);
   });
 
   test('only if the setting allows it, and there is a donor of the same history', async () => {

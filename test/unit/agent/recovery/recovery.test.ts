@@ -103,6 +103,18 @@ test.each([
   },
 );
 
+test.each([true, false])(
+  'only a binlog that was not synced is doubted and discarded (unsynced: %s)',
+  async (unsynced) => {
+    const agent = await LoneAgent.as('master');
+    agent.mysqld.unsynced = unsynced;
+    Object.assign(agent.mysqld.lastCommit, { note: async () => agent.calls.push('note') });
+    await recovered(agent);
+    const steps = ['note', 'compareTail', 'discard()', 'start()'];
+    expect(agent.order(...steps)).toEqual(unsynced ? steps : ['compareTail', 'start()']);
+  },
+);
+
 describe('the note of the history in the data directory', () => {
   const judged = (historyNote: string) => ({ agent: { historyNote } }) as Partial<View>;
 

@@ -256,6 +256,12 @@ describe('the stop of a mysqld that is not master', () => {
   });
 });
 
+test('a mysqld that outlives its kill in a stop stays condemned, and keeps its epoch', async () => {
+  const { agent, outcome } = await played(stop, waits, ({ mysqld }) => mysqld.unkillable.add(mysqld.child?.pid ?? 0));
+  expect([outcome, agent.did(ENDS)]).toEqual(['PhxError', false]);
+  expect(agent.context.watch.facts(null, 0)).toMatchObject({ condemned: true });
+});
+
 test('the readers that block a candidate are killed', async () => {
   const { agent } = await played(({ context }) => closeReaders(context, ''));
   expect(agent.did('KILL 7')).toBe(true);

@@ -70,6 +70,14 @@ describe.each([
     if (isReleased) expect([agent.state.exposure.attachEpoch, agent.did('forgetOpened()')]).toEqual([0, true]);
   });
 
+  test('keeps the mark of an earlier term when it gives up, so that the next one begins a binlog file', async () => {
+    const { agent, outcome } = await promoted([
+      ({ context }) => context.watch.opened(3),
+      ({ mysqld }) => mysqld.commit(T(3)),
+    ]);
+    expect([outcome, agent.did('forgetOpened()')]).toEqual(['GivenUp', false]);
+  });
+
   test('goes on if sync had begun only an earlier epoch', async () => {
     const attaches: Change = (agent) => agent.clock.after(100, () => sync({})(agent));
     expect((await promoted([sync({ epoch: EPOCH - 1, continuesEpoch: true }), attaches])).outcome).toBe('done');
