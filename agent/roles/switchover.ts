@@ -75,20 +75,19 @@ export async function switchOver(
   }
   let end = `switchover to node ${to} completed`;
   let successorWrites = Promise.resolve();
-  try {
-    const outcome = await options.client.transfer(epoch, to, TRANSFER_MS_MAX);
+  const outcome = await options.client.transfer(epoch, to, TRANSFER_MS_MAX).catch(reasonOf);
+  if (typeof outcome === 'string') {
+    log.warn('the outcome of the switchover is unknown, so the log will decide', { ...order, reason: outcome });
+    if (!ruleHolds('no-way-back-from-a-transfer')) return await undo(context, order, refusesWrites, outcome);
+    await releaseEpoch(context, epoch);
+    timeline.former.mark('released');
+    end = `stepped down as master: ${outcome}`;
+  } else {
     if (!outcome.accepted) return await undo(context, order, refusesWrites, outcome.reason);
     timeline.former.mark('transferred');
     log.info('the switchover has completed', { ...order, instance: outcome.instance });
     // This node's disk votes for the successor's first values. The first append only names the binlog file.
     successorWrites = untilFirstWrite(context, epoch + 1, outcome.appendSeq + 1);
-  } catch (error) {
-    const reason = reasonOf(error);
-    log.warn('the outcome of the switchover is unknown, so the log will decide', { ...order, reason });
-    if (!ruleHolds('no-way-back-from-a-transfer')) return await undo(context, order, refusesWrites, reason);
-    await releaseEpoch(context, epoch);
-    timeline.former.mark('released');
-    end = `stepped down as master: ${reason}`;
   }
   timeline.former.finish(epoch + 1, end);
   await successorWrites;

@@ -266,3 +266,17 @@ test('the readers that block a candidate are killed', async () => {
   const { agent } = await played(({ context }) => closeReaders(context, ''));
   expect(agent.did('KILL 7')).toBe(true);
 });
+
+test.each([
+  ['is refused', (agent: LoneAgent) => Object.assign(agent, { refuses: true })],
+  ['is never asked for', (agent: LoneAgent) => agent.before(READ_ONLY, fail)],
+])('mysqld has to be killed if the transfer %s and mysqld may be half open again', async (_, hinder) => {
+  const agent = await LoneAgent.as('master');
+  hinder(agent);
+  agent.before('offline_mode = OFF', () => {
+    agent.refuses = false;
+    fail();
+  });
+  expect(await agent.outcome(switchover(agent))).toBe('MysqldUnsafeError');
+  expect(agent.order(REOPENS, 'release', 'START REPLICA')).toEqual([REOPENS]);
+});
