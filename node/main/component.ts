@@ -3,13 +3,13 @@ import { tasksOf } from '../../base/background.ts';
 import { atNextBeat } from '../../base/heartbeat.ts';
 import { type AliveQuestion, asksIfAlive, type FailingMessage, isAliveMessage } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { limitHeapGrowth } from '../../base/system/heap.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { applyConfig, isConfigMessage } from '../../config/live-config.ts';
 import { heedLevel, isLevelMessage } from '../../observe/log-level.ts';
 import { isMeasureQuestion, type MeasureAnswer, type Sample } from '../../observe/metrics/measures.ts';
 import { ProcessMeasures } from '../../observe/metrics/of-process.ts';
 import { pollCertificatesOnBeats } from '../../proto/tls-files.ts';
-import { limitHeapGrowth } from '../process/heap.ts';
 import { ASK_EVERY_MS, asked, HEARD, isFrozen, NOT_ASKED, SUPERVISOR_PATIENCE } from '../process/liveness.ts';
 
 /**

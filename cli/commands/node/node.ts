@@ -3,6 +3,7 @@
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
+import { limitHeapGrowth } from '../../../base/system/heap.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { type NodeConfig, readNodeConfig } from '../../../config/config.ts';
@@ -12,7 +13,6 @@ import { createLogger } from '../../../node/logger.ts';
 import { checkSeries, checkSetup } from '../../../node/main/node-setup.ts';
 import { RunningNode } from '../../../node/main/running-node.ts';
 import { APPLY_SIGNAL } from '../../../node/process/apply-request.ts';
-import { limitHeapGrowth } from '../../../node/process/heap.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { JournalFile } from '../../../observe/journal/journal-file.ts';
 import { endAllOf } from '../../../observe/pids/end-all.ts';
