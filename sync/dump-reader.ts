@@ -32,8 +32,11 @@ export function samePosition(a: BinlogPosition | null, b: BinlogPosition | null)
 export const CHUNK_BYTES = 256 * 1024;
 /** The largest append. A node on a thin link may have to fetch it later, in one piece and ahead of a renewal. */
 export const APPEND_BYTES_MAX = 2 * CHUNK_BYTES;
-/** Sync stops reading from mysqld when this many bytes wait to be appended, and resumes below half of it. */
-export const PENDING_BYTES_MAX = 16 * 1024 * 1024;
+/**
+ * Sync stops reading from mysqld when this many bytes wait to be appended, and resumes below half of it. More would make
+ * their buffers costly to free (base/system/heap.ts).
+ */
+export const PENDING_BYTES_MAX = 4 * 1024 * 1024;
 
 export type Batch = Readonly<{
   items: readonly StreamItem[];

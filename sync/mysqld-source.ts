@@ -3,6 +3,7 @@
 import { createConnection, type Socket } from 'node:net';
 import { PhxError } from '../base/errors.ts';
 import { copyOf, writeTo } from '../base/system/direct-io.ts';
+import { noteArrived } from '../base/system/heap.ts';
 import { CAPABILITY } from '../mysql/protocol/capabilities.ts';
 import { logIn } from '../mysql/protocol/client-login.ts';
 import {
@@ -54,6 +55,7 @@ export class MysqldSource implements SourceConnection {
 
   private constructor(path: string) {
     const callback = (length: number): boolean => {
+      noteArrived(length);
       this.#receive(copyOf(ARRIVED, 0, length));
       return true;
     };

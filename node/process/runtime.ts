@@ -28,6 +28,8 @@ export const BINLOGSVR_RUNTIME: Runtime = {
     // Once V8 has seen the objects from one place in the code survive, it allocates them in the old generation. They
     // then keep their binlog buffers alive until the next full collection, and up to 64 MiB of those pile up.
     '--no-allocation-site-pretenuring',
+    // base/system/heap.ts collects the buffers of bulk data.
+    '--expose-gc',
   ],
   env: {
     // With libuv's four threads, a read of the store would wait behind the writes. Behind eight synced writers

@@ -17,7 +17,8 @@ import type { Judged } from './log-source.ts';
  * Values that stay longer reach V8's old generation, where several times their size piles up before it is freed.
  */
 export const CACHE_MS = 300;
-export const CACHE_BYTES_MAX = 32 * 1024 * 1024;
+/** Bulk data must leave sooner, for the same reason (base/system/heap.ts). */
+export const CACHE_BYTES_MAX = 4 * 1024 * 1024;
 /** A small value can keep 8 KiB of memory alive, because it shares a buffer with values that arrived with it. */
 export const CACHE_ENTRIES_MAX = 4096;
 

@@ -1,6 +1,7 @@
 /** Names, lists and reads the segment files. */
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { noteArrived } from '../../../base/system/heap.ts';
 import { HEADER_BYTES, type ParsedRecord, parseRecord, type Slot } from './segment-format.ts';
 import { storeIo } from './store-database.ts';
 
@@ -58,6 +59,7 @@ export async function readRecords(folder: string, slots: readonly Slot[]): Promi
  */
 export async function readBytes(folder: string, segment: number, offset: number, length: number): Promise<Buffer> {
   const path = segmentPath(folder, segment);
+  noteArrived(length);
   const bytes = Buffer.allocUnsafe(length);
   let filled = 0;
   let file: FileHandle | undefined;

@@ -53,6 +53,7 @@ export const ISOLATED = [
   'test/*.test.ts',
   'test/sim/**/*.test.ts',
   'test/unit/backup/target-requests.test.ts',
+  'test/unit/base/system/heap.test.ts',
   'test/unit/chaos/inflict.test.ts',
   'test/unit/cli/{default-config,named-commands,local/cluster,commands/cluster/init-hosts}.test.ts',
   'test/unit/observe/{journal/journal,monitor/access,monitor/hooks}.test.ts',
