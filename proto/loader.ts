@@ -4,7 +4,7 @@
  */
 
 import { type MethodDefinition, makeClientConstructor, type ServiceClientConstructor } from '@grpc/grpc-js';
-import type protobuf from 'protobufjs';
+import protobuf from 'protobufjs';
 import { AS_OBJECTS, loadMessages } from './messages.ts';
 
 const PACKAGE_OF = { Peer: 'paxos', Binlogsvr: 'binlogsvr', Admin: 'binlogsvr' } as const;
@@ -81,4 +81,10 @@ function frameCodec(type: protobuf.Type): Codec {
       return isOfAppends ? frame : type.toObject(frame, AS_OBJECTS);
     },
   };
+}
+
+/** Returns a function that encodes a peers' frame behind four bytes that the caller fills in, which saves it a copy. */
+export function frameEncoder(): (frame: object) => Buffer {
+  const type = loadMessages('paxos.proto').lookupType('phxsql.paxos.Frame');
+  return (frame) => type.encode(frame, protobuf.Writer.create().fixed32(0)).finish() as Buffer;
 }

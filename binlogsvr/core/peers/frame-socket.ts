@@ -6,9 +6,10 @@ import type { Duplex } from 'node:stream';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { atEveryBeat } from '../../../base/heartbeat.ts';
 import type { Clock } from '../../../base/ports.ts';
-import { copyOf, readInto } from '../../../base/system/direct-io.ts';
+import { readInto } from '../../../base/system/direct-io.ts';
+import { noteArrived } from '../../../base/system/heap.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { serviceClass } from '../../../proto/loader.ts';
+import { frameEncoder, serviceClass } from '../../../proto/loader.ts';
 import { MESSAGE_BYTES_MAX } from '../../../proto/rpc-channel.ts';
 import type { WireFrame } from './peer-codec.ts';
 import type { FrameCall } from './peer-stream.ts';
@@ -18,43 +19,43 @@ const LENGTH_BYTES = 4;
 const TICK_MS = 500;
 /** Ticks are counted instead of time, so that a process that was stalled itself does not drop its peers. */
 const SILENT_TICKS_MAX = 4;
-const EMPTY = Buffer.alloc(0);
+const EMPTY_RECORD = Buffer.alloc(LENGTH_BYTES);
 /** All sockets read into this buffer, and copy what they have read. */
 const ARRIVED = Buffer.allocUnsafeSlow(64 * 1024);
 
-/** Returns `body` with its length in front. */
-export function recordOf(body: Uint8Array): Buffer {
-  const record = Buffer.allocUnsafe(LENGTH_BYTES + body.length);
-  record.writeUInt32BE(body.length);
-  record.set(body, LENGTH_BYTES);
-  return record;
-}
-
-/** Cuts a stream of bytes into the bodies of its records. */
+/** Cuts a stream of bytes into the bodies of its records. It copies each byte once, to its place in its body. */
 export class RecordReader {
-  #chunks: Buffer[] = [];
-  #bytes = 0;
-  /** Nothing can be returned before this many bytes have arrived. */
-  #needed = LENGTH_BYTES;
+  readonly #length = Buffer.alloc(LENGTH_BYTES);
+  readonly #bodies: Buffer[] = [];
+  /** The length or the body that is arriving. */
+  #target = this.#length;
+  #filled = 0;
 
-  push(chunk: Buffer): void {
-    this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
+  /** Takes the first `length` bytes of `chunk`. @throws Error if a record is longer than any frame */
+  push(chunk: Buffer, length = chunk.length): void {
+    for (let at = 0; at < length;) {
+      const copied = chunk.copy(this.#target, this.#filled, at, length);
+      at += copied;
+      this.#filled += copied;
+      while (this.#filled === this.#target.length) this.#turn();
+    }
   }
 
-  /** Returns null until the next record is complete. @throws Error if it is longer than any frame */
+  /** Returns null until the next record is complete. */
   next(): Buffer | null {
-    if (this.#bytes < this.#needed) return null;
-    const bytes = this.#chunks.length === 1 ? (this.#chunks[0] as Buffer) : Buffer.concat(this.#chunks);
-    const length = bytes.readUInt32BE();
+    return this.#bodies.shift() ?? null;
+  }
+
+  #turn(): void {
+    this.#filled = 0;
+    if (this.#target !== this.#length) {
+      this.#bodies.push(this.#target);
+      this.#target = this.#length;
+      return;
+    }
+    const length = this.#length.readUInt32BE();
     if (length > MESSAGE_BYTES_MAX) throw new Error(`the peer has announced a frame of ${length} bytes`);
-    const end = LENGTH_BYTES + length;
-    const isComplete = end <= bytes.length;
-    const rest = end === bytes.length ? EMPTY : isComplete ? bytes.subarray(end) : bytes;
-    this.#chunks = rest.length === 0 ? [] : [rest];
-    this.#bytes = rest.length;
-    this.#needed = isComplete ? LENGTH_BYTES : end;
-    return isComplete ? bytes.subarray(LENGTH_BYTES, end) : null;
+    this.#target = Buffer.allocUnsafe(length);
   }
 }
 
@@ -65,6 +66,7 @@ export class RecordReader {
 export class FrameSocket extends EventEmitter implements FrameCall {
   readonly #socket: Duplex;
   readonly #codec = serviceClass('Peer').service['Exchange'] as MethodDefinition<WireFrame, WireFrame>;
+  readonly #encode = frameEncoder();
   readonly #reader = new RecordReader();
   #silentTicks = 0;
   #hasSent = false;
@@ -83,17 +85,19 @@ export class FrameSocket extends EventEmitter implements FrameCall {
       stopTicks();
       this.emit('close');
     });
-    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk, chunk.length));
     // readInto() delivers buffered bytes at once, so it waits until the owner listens.
     if (socket instanceof Socket) {
-      socket.once('data', () => readInto(socket, ARRIVED, (length) => this.#receive(copyOf(ARRIVED, 0, length))));
+      socket.once('data', () => readInto(socket, ARRIVED, (length) => this.#receive(ARRIVED, length)));
     }
   }
 
   write(frame: WireFrame, done: (error?: Error | null) => void): boolean {
     this.#hasSent = true;
     try {
-      return this.#socket.write(recordOf(this.#codec.requestSerialize(frame)), done);
+      const record = this.#encode(frame);
+      record.writeUInt32BE(record.length - LENGTH_BYTES);
+      return this.#socket.write(record, done);
     } catch (error) {
       this.#socket.destroy(error as Error);
       return false;
@@ -104,9 +108,15 @@ export class FrameSocket extends EventEmitter implements FrameCall {
     this.#socket.end();
   }
 
-  #receive(chunk: Buffer): void {
+  #receive(chunk: Buffer, length: number): void {
+    if (this.#socket.destroyed) return;
     this.#silentTicks = 0;
-    this.#reader.push(chunk);
+    noteArrived(length);
+    try {
+      this.#reader.push(chunk, length);
+    } catch (error) {
+      this.emit('error', error);
+    }
     for (let frame = this.#nextFrame(); frame !== null; frame = this.#nextFrame()) this.emit('data', frame);
   }
 
@@ -129,7 +139,7 @@ export class FrameSocket extends EventEmitter implements FrameCall {
       this.emit('error', new Error(`the peer has sent nothing for ${SILENT_TICKS_MAX * TICK_MS} ms`));
       return;
     }
-    if (!this.#hasSent && this.#socket.writable) this.#socket.write(recordOf(EMPTY));
+    if (!this.#hasSent && this.#socket.writable) this.#socket.write(EMPTY_RECORD);
     this.#hasSent = false;
   }
 }

@@ -4,13 +4,19 @@ import { once } from 'node:events';
 import { duplexPair } from 'node:stream';
 import { expect, test } from 'vitest';
 import { Prng } from '../../../../../base/prng.ts';
-import { FrameSocket, RecordReader, recordOf } from '../../../../../binlogsvr/core/peers/frame-socket.ts';
+import { FrameSocket, RecordReader } from '../../../../../binlogsvr/core/peers/frame-socket.ts';
 import { fromWire, toWire } from '../../../../../binlogsvr/core/peers/peer-codec.ts';
 import { HandClock } from '../../../../support/fakes/hand-clock.ts';
 import { encodeMessage, MESSAGES } from './peer-messages.ts';
 
 /** A pair of streams in memory has delivered everything by then. */
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+function recordOf(body: Uint8Array): Buffer {
+  const record = Buffer.concat([Buffer.alloc(4), body]);
+  record.writeUInt32BE(body.length);
+  return record;
+}
 
 function listenTo(socket: FrameSocket) {
   const heard = { messages: [] as unknown[], errors: [] as string[] };
@@ -19,7 +25,7 @@ function listenTo(socket: FrameSocket) {
   return heard;
 }
 
-test('Records arrive whole, however the stream is cut.', () => {
+test('Records arrive whole, however the stream is cut, and although its buffer is used again.', () => {
   for (let seed = 1; seed <= 200; seed += 1) {
     const random = new Prng(seed);
     const bodies = Array.from({ length: 20 }, () => Buffer.from(random.bytes(random.pick([0, 1, 3, 4, 5, 300]))));
@@ -28,7 +34,9 @@ test('Records arrive whole, however the stream is cut.', () => {
     const read = [];
     for (let at = 0; at < stream.length;) {
       const end = at + 1 + random.below(random.pick([2, 9, 700]));
-      reader.push(stream.subarray(at, end));
+      const buffer = Buffer.alloc(800, 1);
+      reader.push(buffer, stream.copy(buffer, 0, at, end));
+      buffer.fill(2);
       for (let body = reader.next(); body !== null; body = reader.next()) read.push(body);
       at = end;
     }
