@@ -19,6 +19,9 @@ import type { AppendItem, AppendValue, LogValue } from '../core/state/values.ts'
 /** The most log bytes that one dump holds at a time. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
+/** A transaction up to this size, such as an INSERT of mysqldump, is kept until its last chunk, and not read again. */
+export const KEPT_BYTES_MAX = 2 * 1024 * 1024;
+
 /** A piece of runs ends at this size. With their frames they then fit into a buffer that malloc reuses (128 KiB). */
 export const RUNS_BYTES = 96 * 1024;
 
@@ -41,6 +44,7 @@ export type DumpStreamOptions = Readonly<{
   readBytes?: number;
 }>;
 
+type Part = AppendItem & { kind: 'part' };
 type Entries = Awaited<ReturnType<LogSource['readLog']>>;
 
 /** MySQL's error message for a file that was purged. */
@@ -82,7 +86,7 @@ export function dumpFileName(epoch: number, file: string): string {
  *
  * Only values that the state machine accepted are served. To know which those are, the stream runs the same pure state
  * machine over the log, starting from a sampled state, unless the log still remembers the result. A transaction in
- * chunks is skipped until its last chunk is applied, and is then read again from its first chunk.
+ * chunks is sent only when its last chunk is applied. A large one is then read again from its first chunk.
  */
 export class DumpStream {
   readonly #source: LogSource;
@@ -100,6 +104,8 @@ export class DumpStream {
   #position = 4;
   /** The requested offset in the current file, until the stream has reached it. */
   #seeks: number | null = null;
+  /** All chunks of the unfinished transaction, or null if they are too large or the stream began among them. */
+  #kept: { parts: Part[]; bytes: number } | null = null;
 
   private constructor(source: LogSource, start: DumpStart, options: DumpStreamOptions, state: ReplicatedState) {
     this.#source = source;
@@ -239,13 +245,17 @@ export class DumpStream {
         }
         continue;
       }
+      if (item.first) this.#kept = item.last ? null : { parts: [], bytes: 0 };
+      this.#keep(item);
       if (item.first && item.last) {
         const events = this.#wanted(item) ? this.#whole(item) : [];
         if (events.length > 0) yield events;
         chunk = null;
       } else if (item.last) {
         invariant(chunk !== null, `last chunk of ${item.gtid} without a first`);
-        if (this.#began && !this.#has.contains(item.gtid)) yield* this.#chunked(value.epoch, chunk.firstInstance, item);
+        const parts = this.#kept?.parts ?? this.#readAgain(value.epoch, chunk.firstInstance, item.gtid);
+        this.#kept = null;
+        if (this.#began && !this.#has.contains(item.gtid)) yield* this.#chunked(parts);
         chunk = null;
       } else if (item.first) {
         chunk = { gtid: item.gtid, firstInstance: this.#state.appliedIndex, crc: 0 };
@@ -253,10 +263,26 @@ export class DumpStream {
     }
   }
 
-  /** Reads a chunked transaction again from its first chunk, so that memory use is bounded whatever its size. */
-  async *#chunked(epoch: Epoch, from: InstanceId, last: AppendItem & { kind: 'part' }): AsyncGenerator<Buffer[]> {
-    const to = this.#state.appliedIndex;
+  #keep(part: Part): void {
+    if (this.#kept === null) return;
+    this.#kept.parts.push(part);
+    this.#kept.bytes += part.events.length;
+    if (this.#kept.bytes > KEPT_BYTES_MAX) this.#kept = null;
+  }
+
+  async *#chunked(parts: Iterable<Part> | AsyncIterable<Part>): AsyncGenerator<Buffer[]> {
     const splitter = new EventSplitter();
+    for await (const part of parts) {
+      if (part.first) this.#checkNotPurged(part.events);
+      const events = splitter.push(part.events);
+      const wanted = events.length > 0 ? this.#transaction(part.gtid, events) : [];
+      if (wanted.length > 0) yield wanted;
+    }
+  }
+
+  /** Reads a transaction again from its first chunk, so that memory use is bounded whatever its size. */
+  async *#readAgain(epoch: Epoch, from: InstanceId, gtid: string): AsyncGenerator<Part> {
+    const to = this.#state.appliedIndex;
     let begun = false;
     // Refused appends (duplicates, closed epochs) may lie in between. Each accepted append follows the previous one.
     let follows: number | null = null;
@@ -269,20 +295,17 @@ export class DumpStream {
         if (follows !== null && value.follows !== follows) continue;
         follows = value.follows + 1;
         for (const item of value.items) {
-          if (item.kind !== 'part' || item.gtid !== last.gtid || (item.first && instance !== from)) continue;
-          if (item.first) this.#checkNotPurged(item.events);
+          if (item.kind !== 'part' || item.gtid !== gtid || (item.first && instance !== from)) continue;
           begun ||= item.first;
           if (!begun) continue;
-          const events = splitter.push(item.events);
-          const wanted = events.length > 0 ? this.#transaction(item.gtid, events) : [];
-          if (wanted.length > 0) yield wanted;
+          yield item;
           if (item.last) return;
         }
       }
     }
   }
 
-  #whole(part: AppendItem & { kind: 'part' }): Buffer[] {
+  #whole(part: Part): Buffer[] {
     return this.#transaction(part.gtid, new EventSplitter().push(part.events));
   }
 
