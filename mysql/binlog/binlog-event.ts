@@ -1,6 +1,6 @@
 // Parses and encodes single binlog events.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '@node-rs/crc32';
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer, ByteReader } from '../byte-reader.ts';
 import type { Gtid } from '../gtid/gtid.ts';

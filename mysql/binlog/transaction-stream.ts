@@ -1,6 +1,6 @@
 // This file groups the events of a binlog dump into transactions, and splits large transactions into chunks.
 
-import { crc32 } from 'node:zlib';
+import { crc32 } from '@node-rs/crc32';
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer } from '../byte-reader.ts';
 import { formatGtid } from '../gtid/gtid.ts';

@@ -7,7 +7,7 @@
  */
 import { PhxError } from '../../../base/errors.ts';
 import { EVENT_TYPE } from '../binlog-event.ts';
-import { layoutOf, type Row, rowsOf, type SplitRows, withRows } from '../row-layout.ts';
+import { layoutOf, type Row, type RowLayout, rowsOf, type SplitRows, walkRows, withRows } from '../row-layout.ts';
 import { typeOfEvent } from '../row-transaction.ts';
 import { endsStatement, withStatementEnd } from '../rows-event.ts';
 
@@ -28,12 +28,35 @@ export function withoutChains(event: Buffer, map: Buffer | undefined): readonly 
 function rowsWithStrings(event: Buffer, map: Buffer): SplitRows | null {
   try {
     const layout = layoutOf(map);
-    return layout.hasStrings ? rowsOf(event, layout) : null;
+    return layout.hasStrings && mayHaveChain(event, layout) ? rowsOf(event, layout) : null;
   } catch (error) {
     // An event that cannot be read here is left to mysqld.
     if (error instanceof PhxError) return null;
     throw error;
   }
+}
+
+/** Nearly no event has a chain, and this shows it without making an object or a string for each row. */
+function mayHaveChain(event: Buffer, layout: RowLayout): boolean {
+  const view = new DataView(event.buffer, event.byteOffset, event.length);
+  const hashes = new Set<number>();
+  let images = 0;
+  const walked = walkRows(event, layout, (from, middle, to) => {
+    hashes
+      .add(hashOf(view, from, Math.min(middle, event.length)))
+      .add(hashOf(view, middle, Math.min(to, event.length)));
+    images += 2;
+  });
+  return walked !== null && (!walked.isFull.after || hashes.size < images);
+}
+
+/** A library's hash costs more for each call than this takes for a typical row. */
+function hashOf(view: DataView, from: number, to: number): number {
+  let hash = 0;
+  let at = from;
+  for (; at + 4 <= to; at += 4) hash = Math.imul(hash ^ (hash >>> 15) ^ view.getInt32(at, true), 0x9e37_79b1);
+  for (; at < to; at += 1) hash = Math.imul(hash ^ (hash >>> 15) ^ view.getUint8(at), 0x9e37_79b1);
+  return hash;
 }
 
 /** The applier meets the rows of an event in any order, so a chain may also run backwards. */

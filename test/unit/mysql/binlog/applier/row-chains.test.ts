@@ -1,6 +1,7 @@
 // Tests mysql/binlog/applier/row-chains.ts.
 
 import { expect, test } from 'vitest';
+import { Prng } from '../../../../../base/prng.ts';
 import { ApplierInput } from '../../../../../mysql/binlog/applier/applier-input.ts';
 import { encode } from './rows-text.ts';
 
@@ -22,4 +23,17 @@ test('the bytes that a split adds are counted', () => {
   const events = encode('~s122334', 0);
   const added = Buffer.concat(input.push(events)).length - Buffer.concat(events).length;
   expect([added > 0, input.addedBytes]).toEqual([true, added]);
+});
+
+test('an update of random rows is split exactly if it has a chain', () => {
+  const outcomes = new Set<boolean>();
+  for (let seed = 1; seed <= 300; seed += 1) {
+    const random = new Prng(seed);
+    const rows = Array.from({ length: 2 + random.below(3) }, () => [random.below(10), random.below(10)]);
+    const hasChain = rows.some(([, after], i) => rows.some(([before], k) => i !== k && before === after));
+    const events = encode(`~s${rows.flat().join('')}`, 0);
+    expect(new ApplierInput([]).push(events).length > events.length, `seed ${seed}`).toBe(hasChain);
+    outcomes.add(hasChain);
+  }
+  expect(outcomes.size).toBe(2);
 });
