@@ -3,6 +3,7 @@ import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, 
 import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { testMysqlInstall } from '../support/mysqld.ts';
+import { whole } from './markdown.ts';
 
 export type Machine = Readonly<{
   cpu: string;
@@ -39,6 +40,12 @@ export function machine(): Machine {
     at: new Date().toISOString(),
   };
 }
+
+export const describeMachine = (machine: Machine): string =>
+  [
+    `Hardware: ${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem} with ${whole(machine.fsyncsPerSecond)} fdatasyncs of 4 KiB a second.`,
+    `Software: MySQL ${machine.mysql}, Node ${machine.node}, ${machine.sysbench}.`,
+  ].join('\n');
 
 export function commitNow(checkout = '.'): string {
   const git = (...args: readonly string[]): string => firstLine('git', ['-C', checkout, ...args]);

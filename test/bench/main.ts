@@ -1,6 +1,6 @@
 /** Measures PhxSQL beside its peers on this machine. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readFileSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { refuse } from './flags.ts';
 import { bestNetworkKind, Network, type NetworkKind, networkObstacle } from './hosts/network.ts';
@@ -12,6 +12,7 @@ import { publish } from './publish.ts';
 import { report } from './report.ts';
 import { ours } from './rigs/ours.ts';
 import { takeTurn } from './runner.ts';
+import { saveJson } from './save-json.ts';
 import { soak } from './soak.ts';
 import { Repeats, secondsOfTurn, tasksLeft, turnsLeft } from './turns.ts';
 
@@ -56,7 +57,7 @@ async function runPlan(): Promise<void> {
   for (const turn of turnsLeft(results)) {
     if (process.uptime() + secondsOfTurn(results, turn) > (options.minutes ?? Number.POSITIVE_INFINITY) * 60) break;
     try {
-      for await (results of takeTurn(results, turn, repeats)) save(results);
+      for await (results of takeTurn(results, turn, repeats)) saveJson(state, results);
     } catch (error) {
       console.error(`This round goes on without ${turn.rig}:`, error);
     }
@@ -65,12 +66,6 @@ async function runPlan(): Promise<void> {
   console.log(`\n${report(results)}`);
   const left = turnsLeft(results).length;
   if (left > 0) console.log(`\n${left} rounds are missing. The same command measures them.`);
-}
-
-function save(results: Results): void {
-  mkdirSync(dirname(state), { recursive: true });
-  writeFileSync(`${state}.new`, `${JSON.stringify(results)}\n`);
-  renameSync(`${state}.new`, state);
 }
 
 /** Returns null if the file is missing or has another format. */

@@ -1,15 +1,13 @@
 // Writes results into the repository, for `npm run bench -- --report`.
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { format, join } from 'node:path';
 import { latencyChart } from './chart.ts';
 import { refuse } from './flags.ts';
+import { replaceInPage } from './markdown.ts';
 import { median, type Results, roundsOf, sameRun, type Task, titleOfRoundTrip } from './matrix.ts';
 import { report, shortReport } from './report.ts';
 import { rigNamed } from './rigs/all.ts';
-
-/** The lines of docs/PERFORMANCE.md between which `writeIntoPage` puts its tables. */
-const [BEGIN, END] = ['<!-- npm run bench -- --report writes from here -->', '<!-- to here -->'];
 
 /**
  * Keeps every sample in NAME.json, and the whole report in NAME.md. The chart and the tables of the default run also go
@@ -52,11 +50,7 @@ const curveOf = ({ plan, samples, ...rest }: Results): Results => ({
 
 /** Replaces the measured tables of PERFORMANCE.md in the folder `docs`. */
 export function writeIntoPage(results: Results, docs: string): void {
-  const file = join(docs, 'PERFORMANCE.md');
-  const page = readFileSync(file, 'utf8');
-  const [from, to] = [page.indexOf(BEGIN), page.indexOf(END)];
-  if (from < 0 || to < from) throw new Error(`${file} lacks the lines ${BEGIN} and ${END}.`);
-  writeFileSync(file, `${page.slice(0, from)}${BEGIN}\n\n${shortReport(results)}\n\n${page.slice(to)}`);
+  replaceInPage(docs, 'npm run bench -- --report', shortReport(results));
 }
 
 /** Draws the first run with a rate, and all that differ from it only in their rate, into latency.svg. */

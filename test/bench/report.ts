@@ -1,6 +1,8 @@
 // Turns results into Markdown.
 
 import { FAULTS } from './failover.ts';
+import { describeMachine } from './machine.ts';
+import { millis, table, times, whole } from './markdown.ts';
 import {
   type Cell,
   cpuMsOf,
@@ -59,8 +61,7 @@ function machineText(results: Results): string {
   const idle = plan.idle.length > 0 ? ` (${RUNS_PER_IDLE * plan.seconds} s when idle)` : '';
   const measured = roundTrips.map(([chosenMs, measuredMs]) => `${measuredMs} ms for ${chosenMs}`).join(', ');
   return [
-    `Hardware: ${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem} with ${whole(machine.fsyncsPerSecond)} fdatasyncs of 4 KiB a second.`,
-    `Software: MySQL ${machine.mysql}, Node ${machine.node}, ${machine.sysbench}.`,
+    describeMachine(machine),
     plan.network === 'loopback'
       ? '**Everything ran on loopback, with no delay between the nodes.**'
       : `Network: three namespaces, linked by ${plan.network === 'netem' ? 'netem' : 'a delay line'}. At rest, a round trip took ${measured}.`,
@@ -262,11 +263,3 @@ function withSpread(values: readonly number[], shown: (value: number) => string 
 }
 
 /** A table without rows is left out. */
-function table(heading: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
-  return rows.length === 0 ? '' : [line(heading), line(heading.map(() => '---')), ...rows.map(line)].join('\n');
-}
-
-const times = (figure: number, base: number): string => (base > 0 ? `${(figure / base).toFixed(2)}×` : '');
-const whole = (value: number): string => Math.round(value).toLocaleString('en-US');
-const millis = (value: number): string => value.toFixed(value < 10 ? 2 : 1);

@@ -78,18 +78,21 @@ export async function measure(
   return parseSysbench(output);
 }
 
-/** Runs a fixed number of transactions, on rows that are spread evenly over the tables. */
+/**
+ * Runs a fixed number of transactions, on rows that are spread evenly over the tables. A script with tables of its own
+ * gets null for `tables`. `more` holds further options of sysbench.
+ */
 export async function runEvents(
   endpoint: Endpoint,
   workload: string,
-  tables: Tables,
+  tables: Tables | null,
   threads: number,
   events: number,
+  more: readonly string[] = [],
 ): Promise<SysbenchResult> {
   const load = [`--threads=${threads}`, `--events=${events}`, '--time=0', '--rand-type=uniform', '--percentile=99'];
-  return parseSysbench(
-    await runToEnd('sysbench', [workload, ...optionsOf(endpoint, tables), ...load, 'run'], 10 * MARGIN_MS),
-  );
+  const where = tables === null ? loginOptionsOf(endpoint) : optionsOf(endpoint, tables);
+  return parseSysbench(await runToEnd('sysbench', [workload, ...where, ...load, ...more, 'run'], 10 * MARGIN_MS));
 }
 
 /** Runs for `seconds` and yields the rate of each interval when it ends. Throws if sysbench fails. */
@@ -128,15 +131,17 @@ async function* outputOf(options: readonly string[], seconds: number): AsyncGene
   }
 }
 
-function optionsOf({ host, port, user, password }: Endpoint, { count, rows }: Tables): string[] {
+function optionsOf(endpoint: Endpoint, { count, rows }: Tables): string[] {
+  return [...loginOptionsOf(endpoint), `--tables=${count}`, `--table-size=${rows}`];
+}
+
+function loginOptionsOf({ host, port, user, password }: Endpoint): string[] {
   return [
     `--mysql-host=${host}`,
     `--mysql-port=${port}`,
     `--mysql-user=${user}`,
     `--mysql-password=${password}`,
     `--mysql-db=${DATABASE}`,
-    `--tables=${count}`,
-    `--table-size=${rows}`,
   ];
 }
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { configFileOf, nodeDirOf, passwordFileOf, secretFileOf } from '../../../cli/local/cluster-dir.ts';
 import { snapshotFlags } from '../../../node/entry.ts';
 import { TestCluster } from '../../support/cluster.ts';
+import type { Host } from '../hosts/host.ts';
 import { whenInterrupted } from '../interrupt.ts';
 import type { UpOptions } from './rig.ts';
 
@@ -13,10 +14,12 @@ const OUTPUT_MAX = 1000;
 /**
  * Starts a node on each host, with `phxsql init --hosts` and `phxsql node` as an operator would. `program` is the
  * bin/phxsql.js to use. The files are laid out as those of a cluster on one machine, so that TestCluster can inspect it.
+ * With `restarts`, a node that has ended is started again, as a service manager would do.
  */
 export async function startOnHosts(
   program: string,
   { hosts, env, settings }: UpOptions,
+  { restarts = false } = {},
 ): Promise<Readonly<{ cluster: TestCluster; down: () => Promise<void> }>> {
   const dir = mkdtempSync(join(hosts[0].dir, 'ours-'));
   const phxsql = [process.execPath, ...snapshotFlags(), program];
@@ -34,16 +37,19 @@ export async function startOnHosts(
     PHXSQL_MYSQL_TEMPLATE_DIR: join(hosts[0].dir, 'template'),
     ...env,
   };
-  const outputs = hosts.map((host, i) => {
+  let downing: Promise<void> | undefined;
+  const start = (host: Host, i: number): string => {
     const file = join(dir, `output-${i + 1}.log`);
     const output = openSync(file, 'a');
     const node = [...phxsql, 'node', '--config', configFileOf(dir, i + 1)];
-    host.spawn(node, { stdio: ['ignore', output, output], env: nodeEnv });
+    host.spawn(node, { stdio: ['ignore', output, output], env: nodeEnv }).once('exit', () => {
+      if (restarts && downing === undefined) start(host, i);
+    });
     closeSync(output);
     return file;
-  });
+  };
+  const outputs = hosts.map(start);
   const cluster = TestCluster.at(dir, 0);
-  let downing: Promise<void> | undefined;
   const down = (): Promise<void> => (downing ??= cluster.killAll().then(() => cluster.destroy()));
   whenInterrupted(down);
   try {

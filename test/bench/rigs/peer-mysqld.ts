@@ -12,7 +12,7 @@ import { createConnection } from '../../support/mysql-client.ts';
 import { freePort, testMysqlInstall } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 import { Host } from '../hosts/host.ts';
-import { CATCH_UP_MS_MAX } from './rig.ts';
+import { CATCH_UP_MS_MAX, type Endpoint, type RunningRig } from './rig.ts';
 
 const START_MS_MAX = 120_000;
 const STOP_MS_MAX = 120_000;
@@ -65,6 +65,9 @@ export function peerOptionFile(place: PeerPlace, version: MysqlVersion, settings
     '',
   ].join('\n');
 }
+
+/** A set-up of stock servers. The first takes the writes. */
+export type RunningPeers = RunningRig & Readonly<{ servers: readonly [PeerMysqld, ...PeerMysqld[]] }>;
 
 /** A mysqld of a set-up that we compare with. PhxSQL does not run it. root has no password on its socket. */
 export class PeerMysqld {
@@ -175,6 +178,19 @@ export class PeerMysqld {
     return connection;
   }
 
+  /** Makes it a replica of `source`. `options` are further options for its channel, each after a comma. */
+  async follow(
+    source: PeerMysqld,
+    { user, password }: Pick<Endpoint, 'user' | 'password'>,
+    options = '',
+  ): Promise<void> {
+    await this.query(
+      `CHANGE REPLICATION SOURCE TO SOURCE_HOST='${source.host}', SOURCE_PORT=${source.port}, SOURCE_USER='${user}',
+        SOURCE_PASSWORD='${password}', SOURCE_AUTO_POSITION=1, GET_SOURCE_PUBLIC_KEY=1${options}`,
+      'START REPLICA',
+    );
+  }
+
   async executed(): Promise<string> {
     const [row] = await this.query<{ gtids: string }>('SELECT @@GLOBAL.gtid_executed AS gtids');
     return row?.gtids ?? '';
@@ -193,12 +209,17 @@ export class PeerMysqld {
     this.#child?.kill(signal);
   }
 
-  /** Stops it and removes its directory. */
-  async remove(): Promise<void> {
+  /** Waits until its process has ended. */
+  async ended(): Promise<void> {
     (await this.#root?.catch(() => null))?.destroy();
     this.#root = null;
-    this.kill('SIGKILL');
     await eventually('mysqld ends', () => this.#child === null, { limitMs: STOP_MS_MAX });
+  }
+
+  /** Stops it and removes its directory. */
+  async remove(): Promise<void> {
+    this.kill('SIGKILL');
+    await this.ended();
     rmSync(this.dir, { recursive: true, force: true });
   }
 }

@@ -1,6 +1,6 @@
 import { eventually } from '../../support/wait.ts';
-import { PeerMysqld } from './peer-mysqld.ts';
-import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type RunningRig, type UpOptions } from './rig.ts';
+import { PeerMysqld, type RunningPeers } from './peer-mysqld.ts';
+import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type UpOptions } from './rig.ts';
 
 const SOURCE = [
   'plugin_load_add=semisync_source.so',
@@ -16,6 +16,7 @@ const REPLICA = [
   'skip_replica_start=ON',
   'replica_parallel_workers=16',
 ];
+const REPLICATION = { user: 'repl', password: 'repl' } as const;
 
 /** Lossless semi-synchronous replication as its manual describes it. */
 export const semiSync: Rig = {
@@ -23,7 +24,7 @@ export const semiSync: Rig = {
   title: 'semi-sync trio',
   mayLose:
     'acknowledged commits, if the source does not come back: a replica acks what it has written to its relay log, not what is on disk',
-  up: (options) => trio(options),
+  up: (options) => startSemiSync(options),
 };
 
 /** The same with the relaxed replica settings that users commonly choose, and as many appliers as ours have. */
@@ -33,7 +34,7 @@ export const semiSyncTuned: Rig = {
   mayLose:
     'the same; and a replica that lost its power is to be rebuilt by hand: its binlog and its tables are not on disk in step',
   up: (options) =>
-    trio(options, {
+    startSemiSync(options, {
       relaxed: ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2'],
       channel: ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1',
     }),
@@ -42,19 +43,21 @@ export const semiSyncTuned: Rig = {
 /** `relaxed` holds further settings for the replicas, and `channel` further options for their channels. */
 type Variant = Readonly<{ relaxed?: readonly string[]; channel?: string }>;
 
-async function trio({ env, hosts }: UpOptions, { relaxed = [], channel = '' }: Variant = {}): Promise<RunningRig> {
+export async function startSemiSync(
+  { env, hosts }: UpOptions,
+  { relaxed = [], channel = '' }: Variant = {},
+): Promise<RunningPeers> {
   const [source, ...replicas] = await Promise.all([
     PeerMysqld.start(1, SOURCE, env, hosts[0]),
     PeerMysqld.start(2, [...REPLICA, ...relaxed], env, hosts[1]),
     PeerMysqld.start(3, [...REPLICA, ...relaxed], env, hosts[2]),
   ]);
-  await source.query("CREATE USER repl@'%' IDENTIFIED BY 'repl'", "GRANT REPLICATION SLAVE ON *.* TO repl@'%'");
+  await source.query(
+    `CREATE USER ${REPLICATION.user} IDENTIFIED BY '${REPLICATION.password}'`,
+    `GRANT REPLICATION SLAVE ON *.* TO ${REPLICATION.user}`,
+  );
   for (const replica of replicas) {
-    await replica.query(
-      `CHANGE REPLICATION SOURCE TO SOURCE_HOST='${source.host}', SOURCE_PORT=${source.port}, SOURCE_USER='repl',
-        SOURCE_PASSWORD='repl', SOURCE_AUTO_POSITION=1, GET_SOURCE_PUBLIC_KEY=1${channel}`,
-      'START REPLICA',
-    );
+    await replica.follow(source, REPLICATION, channel);
   }
   await source.query('SET GLOBAL rpl_semi_sync_source_enabled=ON');
   await eventually('both replicas are attached', async () => {
@@ -63,6 +66,7 @@ async function trio({ env, hosts }: UpOptions, { relaxed = [], channel = '' }: V
   });
   await source.query(...ACCOUNT_STATEMENTS);
   return {
+    servers: [source, ...replicas],
     endpoint: { host: source.host, port: source.port, ...ACCOUNT },
     processes: async () => [
       { role: 'mysqld master', pid: source.pid },

@@ -1,5 +1,5 @@
-import { PeerMysqld } from './peer-mysqld.ts';
-import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type RunningRig, type UpOptions } from './rig.ts';
+import { PeerMysqld, type RunningPeers } from './peer-mysqld.ts';
+import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type UpOptions } from './rig.ts';
 
 /** One server, no replica. */
 export const single: Rig = {
@@ -9,10 +9,11 @@ export const single: Rig = {
   up: startSingle,
 };
 
-async function startSingle({ env, hosts }: UpOptions): Promise<RunningRig> {
+export async function startSingle({ env, hosts }: UpOptions): Promise<RunningPeers> {
   const server = await PeerMysqld.start(1, [], env, hosts[0]);
   await server.query(...ACCOUNT_STATEMENTS);
   return {
+    servers: [server],
     endpoint: { host: server.host, port: server.port, ...ACCOUNT },
     processes: async () => [{ role: 'mysqld', pid: server.pid }],
     catchUp: async () => 0,
