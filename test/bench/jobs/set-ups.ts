@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { defaultCacheDir } from '../../../config/install/cache-dir.ts';
 import { buildUnavailable, compileBuild, RELEASE, RELEASES } from '../../support/older-build.ts';
 import { startOnHosts } from '../rigs/cluster-on-hosts.ts';
 import { rigOf } from '../rigs/ours.ts';
@@ -16,8 +15,7 @@ import { type Bed, ClusterSite, type SetUp, Site, type StockSite } from './site.
 const SETTINGS = '[mysqld]\nlocal_infile = "ON"\ninnodb_redo_log_capacity = "100M"\n';
 
 async function startCluster(bed: Bed, moreSettings = ''): Promise<ClusterSite> {
-  const env = { PHXSQL_MYSQL_TEMPLATE_DIR: join(defaultCacheDir(process.env), 'templates') };
-  const options = { hosts: bed.hosts, env, settings: SETTINGS + moreSettings };
+  const options = { hosts: bed.hosts, env: {}, settings: SETTINGS + moreSettings };
   const { cluster, down } = await startOnHosts(bed.program, options, { restarts: true });
   try {
     const rig = await rigOf(cluster);

@@ -7,34 +7,32 @@ import { type Group, type Row, requireEqual } from '../job.ts';
 import { shell, tool } from '../programs.ts';
 import type { Cost } from '../results.ts';
 import type { Site } from '../site.ts';
-import { HAPROXY, onBothPorts, READ_ONLY, READ_WRITE, STATEMENT_AWARE, type Work } from '../ways.ts';
+import { HAPROXY, onBothPorts, READ_ONLY, READ_WRITE, ROUTER, STATEMENT_AWARE, type Way, type Work } from '../ways.ts';
 
 /** The other ports must reach nine tenths of the read-write port's rate. */
 const SELECTS_LIMIT = 1 / 0.9;
 /** One read of a large result is too short to be timed well. */
 const READS = 3;
+const AS_TEXT = '--db-ps-mode=disable';
 
-function pointSelects(name: string, mode: 'disable' | 'auto'): readonly Row[] {
-  const work: Work = (site, at, selects) =>
-    timedSysbench(site, at, 'oltp_point_select', selects, `--db-ps-mode=${mode}`);
+const selects =
+  (...options: readonly string[]): Work =>
+  (site, at, count) =>
+    timedSysbench(site, at, 'oltp_point_select', count, ...options);
+
+function pointSelects(name: string, work: Work, ...proxies: readonly Way[]): readonly Row[] {
   const job = { job: name, size: [40_000, 'selects'] } as const;
   const readWrite = READ_WRITE(work);
   return [
-    { ...job, ours: readWrite, peer: HAPROXY(work) },
+    ...proxies.map((proxy) => ({ ...job, ours: readWrite, peer: proxy(work) })),
     ...[STATEMENT_AWARE, READ_ONLY].map((way) => ({ ...job, ours: way(work), peer: readWrite, limit: SELECTS_LIMIT })),
   ];
 }
 
 /** Runs the selects on one connection, and requires that `rows` arrive in all. */
-function timedRead(
-  site: Site,
-  at: Endpoint,
-  selects: string,
-  rows: number,
-  ...options: readonly string[]
-): Promise<Cost> {
+function timedRead(site: Site, at: Endpoint, sql: string, rows: number, ...options: readonly string[]): Promise<Cost> {
   const client = tool('mysql', at, '--quick', '--raw', '-N', '--max-allowed-packet=1G', ...options, DATABASE);
-  return site.timed(async () => requireEqual('The rows', await shell(`${client} -e '${selects}' | wc -l`), rows));
+  return site.timed(async () => requireEqual('The rows', await shell(`${client} -e '${sql}' | wc -l`), rows));
 }
 
 const readBig =
@@ -61,8 +59,13 @@ export const SELECTS: Group = {
   name: 'selects',
   rehearses: true,
   rows: [
-    pointSelects('point selects as text', 'disable'),
-    pointSelects('point selects, prepared', 'auto'),
+    pointSelects('point selects as text', selects(AS_TEXT), HAPROXY, ROUTER),
+    pointSelects('point selects, prepared', selects(), HAPROXY),
+    onBothPorts(
+      { job: 'point selects of one client', size: [5000, 'selects'] },
+      selects(AS_TEXT, '--threads=1'),
+      HAPROXY,
+    ),
     onAllPorts({ job: 'prepare, execute and close', size: [10_000, 'selects'] }, phpRequests('prepare')),
   ].flat(),
 };
