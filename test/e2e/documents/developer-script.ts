@@ -36,6 +36,9 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench:switchover', / 1: \d+ ms/),
   until('npm run chaos -- --reads replicas', /\d+ s: \d+ ok/),
   until('npm run chaos -- --size usual', /Building|\d+ s: \d+ ok/),
+  // The run is stopped before its first row, so there is nothing to report.
+  until('npm run bench:jobs', /bulk: starting|cannot run here/),
+  { command: 'npm run bench:jobs -- --report', codes: [2] },
   until('npm run bench:size', /empty: idle/),
   until('npm run bench:recovery', /run 1: \d/),
   until('node test/bench/probes/applier-deadlock.ts', /The longest standstill was \d+ ms/),
@@ -49,8 +52,6 @@ export const DEVELOPERS: readonly Step[] = [
     codes: [0, 1],
     prints: /consumers cost the writers -?\d/,
   },
-  until('node test/bench/probes/backup.ts', /data MiB/),
-  until('node test/bench/probes/logical-copy.ts', /data MiB/),
   until('node test/bench/probes/archive-replay.ts', /times as fast/),
   until('node test/bench/probes/check.ts load', /load average/),
   until('node test/bench/probes/proof.ts', STARTS),
@@ -68,10 +69,9 @@ export const DEVELOPERS: readonly Step[] = [
   ...plain(`
     node test/bench/probes/idle.ts
     node test/bench/probes/commit-stages.ts`),
-  until('node test/bench/probes/proxy.ts', /round 1/),
   until('node test/bench/probes/switchover-gap.ts', /to node \d|cannot run here/),
   until('node test/bench/transfers/main.ts', /the longest transfer|cannot run here/),
-  until('node test/bench/probes/logins-and-drains.ts', /fsyncsPerSecond/),
+  until('node test/bench/probes/drains.ts', /fsyncsPerSecond/),
   until('node test/bench/probes/xa-failover.ts', /killing/),
   until('node test/bench/probes/planned-pauses.ts', /The longest pauses/),
   // The hosts of this test cannot download the engine. test/clients/shards.test.ts runs the example to its end.

@@ -18,6 +18,9 @@ import { watchStolenTime } from '../../bench/stolen-time.ts';
 import { parseSysbench } from '../../bench/sysbench.ts';
 import { Repeats, tasksLeft, turnsLeft } from '../../bench/turns.ts';
 
+/** The part of PERFORMANCE.md that `npm run bench` writes. */
+const WRITTEN_PART = /bench -- --report writes from here -->.*?<!-- to here/s;
+
 /** As sysbench 1.0.20 prints it. */
 const OUTPUT = `
 Latency histogram (values are in milliseconds)
@@ -273,7 +276,7 @@ describe('the report', () => {
     const file = join(root, 'docs/PERFORMANCE.md');
     cpSync(new URL('../../../docs/PERFORMANCE.md', import.meta.url), file);
     publish(wholeRun, 'rows', root);
-    const tables = /from here -->.*<!-- to here/s.exec(readFileSync(file, 'utf8'))?.[0];
+    const tables = WRITTEN_PART.exec(readFileSync(file, 'utf8'))?.[0];
     expect(tables).toContain('| one idle second | 90.0 |  |  | 40.0 |');
     expect(tables).toContain('| insert, 200 clients | 1,200/s |  |  |  |  |');
     expect(tables).toContain('| insert, 200 clients | 2.00 |  |  |  |');
@@ -293,7 +296,7 @@ describe('the report', () => {
     const written = readFileSync(file, 'utf8');
     expect(written).toContain('654,321/s');
     expect(written).not.toContain('123,456/s');
-    const around = (text: string): string => text.replace(/from here -->.*<!-- to here/s, '');
+    const around = (text: string): string => text.replace(WRITTEN_PART, '');
     expect(around(written)).toBe(around(page));
   });
 });
