@@ -1,9 +1,9 @@
 // `npm run bench:jobs` times the jobs that users wait for, each beside what they would otherwise use.
 
-import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { builtProgram } from '../../support/run/build.ts';
 import { positive, refuse } from '../flags.ts';
 import { bestNetworkKind, Network, networkObstacle } from '../hosts/network.ts';
 import { commitNow, machine } from '../machine.ts';
@@ -17,7 +17,6 @@ import { measureGroup } from './runner.ts';
 import { jobsReport, missesIn } from './table.ts';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
-const BUILD_FOLDER = '.test-build';
 const USAGE = `usage: npm run bench:jobs -- [options]
 
   --only REGEX    measure only the rows that match; the saved results of the others stay
@@ -72,17 +71,11 @@ function chosenScales(): readonly number[] {
   return [...new Set(scales)].sort((a, b) => a - b);
 }
 
-/** Users run the bundled program, which starts much sooner than the sources. */
-function build(): string {
-  execFileSync(process.execPath, [join(checkout, 'deploy', 'build-dist.ts'), BUILD_FOLDER], { stdio: 'inherit' });
-  return join(checkout, BUILD_FOLDER, 'cli', 'main.js');
-}
-
 async function run(): Promise<void> {
   const [groups, scales, rounds] = [chosenGroups(), chosenScales(), positive('rounds', flags.rounds)];
   const obstacle = networkObstacle();
   if (obstacle !== null) refuse(`This benchmark cannot run here: ${obstacle}.`);
-  const [program, here] = [build(), machine()];
+  const [program, here] = [builtProgram(checkout), machine()];
   const origin = { commit: commitNow(checkout), run: here.at };
   let samples: readonly Sample[] = saved?.samples ?? [];
   await using network = await Network.start(bestNetworkKind());

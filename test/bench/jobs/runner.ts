@@ -26,7 +26,8 @@ export async function* measureGroup(
   round: number,
 ): AsyncGenerator<Measured> {
   const sidesOf = ({ ours, peer }: Row): readonly Side[] => (round % 2 === 1 ? [peer, ours] : [ours, peer]);
-  const rowsBySide = new Map(group.rows.flatMap((row) => sidesOf(row).map((side) => [side, row] as const)));
+  const rowsBySide = new Map<Side, Row>();
+  for (const row of group.rows) for (const side of sidesOf(row)) rowsBySide.getOrInsert(side, row);
   const steps = scales.flatMap((scale) => [...rowsBySide].map(([side, row]) => ({ row, side, scale })));
   const done: (Step & Readonly<{ result: Result }>)[] = [];
   for (const [setUp, own] of Map.groupBy(steps, ({ side }) => side.setUp)) {

@@ -16,11 +16,16 @@ const SOURCES =
  * processor time and use a fifth less memory than they do from source.
  */
 export function setup(): void {
-  const main = join(ROOT, FOLDER, 'cli', 'main.js');
+  process.env['PHXSQL_TEST_PROGRAM'] = builtProgram(ROOT);
+}
+
+/** Builds a checkout unless its build is newer than all of its sources, and returns the entry point. */
+export function builtProgram(root: string): string {
+  const main = join(root, FOLDER, 'cli', 'main.js');
   const madeAt = statSync(main, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  const isOld = ['package-lock.json', ...globSync(SOURCES, { cwd: ROOT })].some(
-    (file) => statSync(join(ROOT, file)).mtimeMs >= madeAt,
+  const isOld = ['package-lock.json', ...globSync(SOURCES, { cwd: root })].some(
+    (file) => statSync(join(root, file)).mtimeMs >= madeAt,
   );
-  if (isOld) execFileSync(process.execPath, [join(ROOT, 'deploy', 'build-dist.ts'), FOLDER], { stdio: 'inherit' });
-  process.env['PHXSQL_TEST_PROGRAM'] = main;
+  if (isOld) execFileSync(process.execPath, [join(root, 'deploy', 'build-dist.ts'), FOLDER], { stdio: 'inherit' });
+  return main;
 }

@@ -1,5 +1,5 @@
 <?php
-// Reads random rows of sysbench's first table, and prints how many answers were right.
+// Reads random rows of sysbench's first table, and prints how many answers were right, and the seconds they took.
 // The kinds "login" and "login-tls" log in for each row. The kind "prepare" prepares and closes a statement for each.
 
 [, $host, $port, $user, $password, $database, $kind, $requests, $rows, $seed] = $argv;
@@ -15,6 +15,7 @@ $connect = function () use ($host, $port, $user, $password, $database, $flags) {
 
 $kept = $kind === 'prepare' ? $connect() : null;
 $right = 0;
+$began = hrtime(true);
 for ($i = 0; $i < $requests; $i++) {
     $id = mt_rand(1, (int) $rows);
     if ($kept === null) {
@@ -29,4 +30,4 @@ for ($i = 0; $i < $requests; $i++) {
     }
     if ((int) $row[0] === $id) $right++;
 }
-echo $right;
+echo $right, ' ', (hrtime(true) - $began) / 1e9;

@@ -32,14 +32,19 @@ export async function timedSysbench(
   return { ...cost, seconds };
 }
 
-/** requests.php describes the kinds. */
+/** requests.php describes the kinds. The time is that of the slowest client, without the start of PHP. */
 export const phpRequests =
   (kind: 'login' | 'login-tls' | 'prepare'): Work =>
   async (site, { host, port, user, password }, requests) => {
     await needSysbenchTables(site);
     const share = Math.ceil(requests / PHP_CLIENTS);
     const php = ['php', clientScript('requests.php'), host, port, user, password, DATABASE, kind, share];
-    const client = async (seed: number): Promise<void> =>
-      requireEqual('The right answers', await shell(commandLine(...php, SYSBENCH_TABLES.rows, seed)), share);
-    return await site.timed(() => Promise.all(Array.from({ length: PHP_CLIENTS }, (_, seed) => client(seed))));
+    let seconds = 0;
+    const client = async (seed: number): Promise<void> => {
+      const [right, took] = (await shell(commandLine(...php, SYSBENCH_TABLES.rows, seed))).split(' ');
+      requireEqual('The right answers', right, share);
+      seconds = Math.max(seconds, Number(took));
+    };
+    const cost = await site.timed(() => Promise.all(Array.from({ length: PHP_CLIENTS }, (_, seed) => client(seed))));
+    return { ...cost, seconds };
   };

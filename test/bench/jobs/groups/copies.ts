@@ -1,6 +1,7 @@
 // The jobs that copy a server's files.
 
 import { dirname, join } from 'node:path';
+import { configFileOf } from '../../../../cli/local/cluster-dir.ts';
 import { PlainServer } from '../../../support/plain-server.ts';
 import { BIG, COUNT_BIG, needBig, requireCopied } from '../inputs.ts';
 import { type Group, type Row, side } from '../job.ts';
@@ -21,7 +22,18 @@ const backupOf = (site: Site, rows: number, take: (target: string) => Promise<un
   });
 
 const ourBackup = (site: ClusterSite, rows: number): Promise<Backup> =>
-  backupOf(site, rows, (target) => site.command('backup', 'create', '--to', target, '--node', site.rig.replica.id));
+  backupOf(site, rows, (target) => {
+    const { cluster, replica } = site.rig;
+    return site.phxsql(
+      site.hostOf(replica),
+      'backup',
+      'create',
+      '--to',
+      target,
+      '--config',
+      configFileOf(cluster.dir, replica.id),
+    );
+  });
 
 /** It has the same level of zstd as ours, and also syncs what it writes. */
 const stockBackup = (site: StockSite, rows: number): Promise<Backup> =>
