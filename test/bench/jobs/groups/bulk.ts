@@ -35,9 +35,11 @@ async function timedWithCpu(site: Site, work: () => Promise<unknown>): Promise<C
   const [before, cpu] = [await binlogSizes(site), watchCpu(ownProcessesIn(site.dir))];
   const cost = await site.timed(work);
   await site.rig.catchUp();
-  const cpuMs = 1000 * totalOf(cpu());
+  const used = cpu();
+  const shares = Object.entries(used).map(([role, seconds]) => `${role} ${seconds.toFixed(1)}`);
+  console.error(`  Processor seconds of the next job: ${shares.join(', ')}.`);
   const bytes = [...(await binlogSizes(site))].reduce((sum, [name, size]) => sum + size - (before.get(name) ?? 0), 0);
-  return { ...cost, cpuMsPerMb: cpuMs / (bytes / 1e6) };
+  return { ...cost, cpuMsPerMb: (1000 * totalOf(used)) / (bytes / 1e6) };
 }
 
 const loadDump =
