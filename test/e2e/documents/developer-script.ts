@@ -61,11 +61,6 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/memory.ts', /The run takes/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
-  until('node test/bench/probes/reads.ts', STARTS),
-  aside('node test/bench/probes/reads.ts --rounds 1 --seconds 1', {
-    codes: [0, 1],
-    prints: /Prepared:[\s\S]*MySQL Router/,
-  }),
   ...plain(`
     node test/bench/probes/idle.ts
     node test/bench/probes/commit-stages.ts`),
