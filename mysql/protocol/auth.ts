@@ -1,6 +1,6 @@
 // Computes and checks the password responses of MySQL's authentication plugins.
 
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 
 /** The arithmetic of MySQL's password plugins. These are the plugins whose hashes it knows. */
 export const AUTH_PLUGIN = {
@@ -16,13 +16,13 @@ export const REQUEST_PUBLIC_KEY = 2;
 /** The server asks for the password itself. Over TLS or a local socket it is sent in clear text. */
 export const FULL_AUTH = 4;
 
-const sha = (algorithm: 'sha1' | 'sha256', ...parts: readonly (Uint8Array | string)[]): Buffer => {
-  const hash = createHash(algorithm);
-  for (const part of parts) hash.update(part);
-  return hash.digest();
-};
+const sha = (algorithm: 'sha1' | 'sha256', bytes: Uint8Array | string): Buffer => hash(algorithm, bytes, 'buffer');
 
-const xor = (a: Buffer, b: Buffer): Buffer => Buffer.from(a.map((byte, i) => byte ^ b[i]!));
+function xor(a: Uint8Array, b: Uint8Array): Buffer {
+  const result = Buffer.alloc(a.length);
+  for (let i = 0; i < a.length; i += 1) result[i] = a[i]! ^ b[i]!;
+  return result;
+}
 
 /** Returns SHA1(password) xor SHA1(nonce, SHA1(SHA1(password))), or no bytes for an empty password. */
 export function scrambleNative(password: string | Uint8Array, nonce: Uint8Array): Buffer {
@@ -32,13 +32,13 @@ export function scrambleNative(password: string | Uint8Array, nonce: Uint8Array)
 
 /** Does the same as scrambleNative for a caller that knows only SHA1(password). */
 export function scrambleNativeSha1(stage1: Buffer, nonce: Uint8Array): Buffer {
-  return xor(stage1, sha('sha1', nonce, sha('sha1', stage1)));
+  return xor(stage1, sha('sha1', Buffer.concat([nonce, sha('sha1', stage1)])));
 }
 
 /** Extracts SHA1(password) from a response, given the SHA1(SHA1(password)) of mysql.user. Null if it does not fit. */
 export function recoverNative(stage2: Uint8Array, nonce: Uint8Array, response: Uint8Array): Buffer | null {
   if (response.length !== stage2.length) return null;
-  const stage1 = xor(Buffer.from(response), sha('sha1', nonce, stage2));
+  const stage1 = xor(response, sha('sha1', Buffer.concat([nonce, stage2])));
   return sameBytes(stage2, sha('sha1', stage1)) ? stage1 : null;
 }
 
@@ -46,7 +46,7 @@ export function recoverNative(stage2: Uint8Array, nonce: Uint8Array, response: U
 export function scrambleCachingSha2(password: string | Uint8Array, nonce: Uint8Array): Buffer {
   if (password.length === 0) return Buffer.alloc(0);
   const once = sha('sha256', password);
-  return xor(once, sha('sha256', sha('sha256', once), nonce));
+  return xor(once, sha('sha256', Buffer.concat([sha('sha256', once), nonce])));
 }
 
 /** Says whether `response` proves that the client knows `password`. The comparison takes constant time. */
@@ -60,7 +60,7 @@ export function verifyCachingSha2(password: string, nonce: Uint8Array, response:
  */
 export function recoverCachingSha2(stage2: Uint8Array, nonce: Uint8Array, response: Uint8Array): Buffer | null {
   if (response.length !== stage2.length) return null;
-  const stage1 = xor(Buffer.from(response), sha('sha256', stage2, nonce));
+  const stage1 = xor(response, sha('sha256', Buffer.concat([stage2, nonce])));
   return sameBytes(stage2, sha('sha256', stage1)) ? stage1 : null;
 }
 

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
-import { copyOf, tryWriteTo } from '../../../base/system/direct-io.ts';
+import { copyOf, tryWriteTo, writeTo } from '../../../base/system/direct-io.ts';
 import { isLoopback } from '../../../base/topology.ts';
 import { CAPABILITY, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import { type ClientLoginOptions, type LoginCredentials, logIn } from '../../../mysql/protocol/client-login.ts';
@@ -38,6 +38,8 @@ const INBOX_MAX = 17;
 const OWN_ANSWER_MS = 10_000;
 /** How long a server has to close after COM_QUIT. */
 const CLOSE_MS = 1000;
+/** All connections share it, because a new error records its stack. */
+const CLOSED_BY_US = new PhxError('CANCELLED', 'closed by us');
 const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.PLUGIN_AUTH;
 
 type Opened = Readonly<{
@@ -447,9 +449,11 @@ export class ServerConnection implements ReadHolder {
   close(): void {
     this.onLost = () => {};
     if (this.#lost === null && this.#activity.kind === 'idle') {
-      this.#socket.end(encodePacket(Buffer.from([COMMAND.QUIT]), 0));
-      this.#lost = new PhxError('CANCELLED', 'closed by us');
-      this.#host.clock.after(CLOSE_MS, () => this.#socket.destroy());
+      this.#send(Buffer.from([COMMAND.QUIT]), 0);
+      this.#lost = CLOSED_BY_US;
+      const destroy = (): void => void this.#socket.destroy();
+      // A timer that ran out would keep the whole connection in memory until then.
+      this.#socket.once('end', destroy).once('close', this.#host.clock.after(CLOSE_MS, destroy));
       return;
     }
     this.#fail('closed by us', false);
@@ -503,7 +507,7 @@ export class ServerConnection implements ReadHolder {
   }
 
   #send(payload: Uint8Array, sequence: number): void {
-    if (this.#lost === null) this.#socket.write(encodePacket(payload, sequence & 0xff));
+    if (this.#lost === null) writeTo(this.#socket, encodePacket(payload, sequence & 0xff));
   }
 
   #next(): Promise<Buffer> {

@@ -1,6 +1,6 @@
 /** Lets a returning client log in without sending its password. */
 
-import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHmac, hash, randomBytes } from 'node:crypto';
 import { setBounded } from '../../../base/bounded-map.ts';
 import { recoverCachingSha2 } from '../../../mysql/protocol/auth.ts';
 import type { Credentials } from '../connections/server-connection.ts';
@@ -10,7 +10,7 @@ type Entry = Readonly<{ stage2: Buffer; iv: Buffer; sealed: Buffer; tag: Buffer 
 const USERS_MAX = 1000;
 /** An account has two passwords after ALTER USER … RETAIN CURRENT PASSWORD. */
 const PASSWORDS_PER_USER = 2;
-const sha256 = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
+const sha256 = (bytes: Uint8Array): Buffer => hash('sha256', bytes, 'buffer');
 
 /**
  * Serves the fast path of caching_sha2_password. Like mysqld, it keeps SHA256(SHA256(password)). It also keeps the
@@ -25,10 +25,9 @@ export class CredentialCache {
     const { user, password, passwordIsSha1 } = credentials;
     if (password.length === 0 || passwordIsSha1 === true) return;
     const stage1 = sha256(password);
-    const iv = randomBytes(12);
-    const cipher = createCipheriv('aes-256-gcm', keyOf(stage1), iv);
-    const sealed = Buffer.concat([cipher.update(password), cipher.final()]);
-    const entries = [{ stage2: sha256(stage1), iv, sealed, tag: cipher.getAuthTag() }, ...this.#others(credentials)];
+    const stage2 = sha256(stage1);
+    const known = this.#entries.get(user)?.find((entry) => entry.stage2.equals(stage2));
+    const entries = [known ?? seal(password, stage1, stage2), ...this.#others(user, stage2)];
     stage1.fill(0);
     this.#entries.delete(user);
     setBounded(this.#entries, user, entries.slice(0, PASSWORDS_PER_USER), USERS_MAX);
@@ -48,14 +47,20 @@ export class CredentialCache {
   }
 
   /** A server has refused this password. The user's other passwords stay, so one client's typo affects no other. */
-  forget(credentials: Credentials): void {
-    if (this.#entries.has(credentials.user)) this.#entries.set(credentials.user, this.#others(credentials));
+  forget({ user, password }: Credentials): void {
+    if (this.#entries.has(user)) this.#entries.set(user, this.#others(user, sha256(sha256(password))));
   }
 
-  #others({ user, password }: Credentials): readonly Entry[] {
-    const stage2 = sha256(sha256(password));
+  #others(user: string, stage2: Buffer): readonly Entry[] {
     return (this.#entries.get(user) ?? []).filter((entry) => !entry.stage2.equals(stage2));
   }
+}
+
+function seal(password: Buffer, stage1: Buffer, stage2: Buffer): Entry {
+  const iv = randomBytes(12);
+  const cipher = createCipheriv('aes-256-gcm', keyOf(stage1), iv);
+  const sealed = Buffer.concat([cipher.update(password), cipher.final()]);
+  return { stage2, iv, sealed, tag: cipher.getAuthTag() };
 }
 
 const keyOf = (stage1: Uint8Array): Buffer => createHmac('sha256', stage1).update('phxsql password at rest').digest();
