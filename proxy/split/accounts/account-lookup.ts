@@ -54,7 +54,7 @@ export type Judgement = Readonly<{
 }>;
 
 /** The hosts of accounts that match either a client's address or the one that the server sees, but not both. */
-export type Separation = Readonly<{ hosts: readonly string[]; client: string; seen: string }>;
+export type Separation = Readonly<{ hosts: readonly string[]; hostsRead: number; client: string; seen: string }>;
 
 export const loginNameOf = (login: Readonly<{ credentials: Credentials; charset: number }>): LoginName => ({
   user: login.credentials.user,
@@ -76,6 +76,9 @@ const IDLE_MS = 2000;
 const LOGINS_IDLE_MS = 60_000;
 /** A server that refused the port's own account is not asked again for this long. */
 const REFUSED_PAUSE_MS = 1000;
+/** Where the hosts were many, or did not settle the question, logins do not read them first for this long. */
+const SKIP_HOSTS_MS = 60_000;
+const FEW_HOSTS = 50;
 const CAPABILITIES = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.PLUGIN_AUTH;
 /**
  * Undoes the server's defaults and its init_connect. With autocommit off, every query would read the snapshot of the
@@ -98,6 +101,7 @@ export class AccountLookup {
   readonly #host: BackendHost;
   readonly #passwords: () => readonly string[];
   readonly #readers = new Map<string, AccountReader>();
+  #skipsHostsUntil = 0;
 
   /** `passwords` are those of the port's own account. There are several while the cluster secret is replaced. */
   constructor(host: BackendHost, passwords: () => readonly string[]) {
@@ -153,17 +157,31 @@ export class AccountLookup {
     return { candidates, refusal: hasOwn ? otherAccount(name, client, seen) : accessDenied(name, client) };
   }
 
+  /** Returns only the refusal of `judge`. It reads just the hosts if none of them tells the two addresses apart. */
+  async refusal(target: Backend, name: LoginName, clientAddress: string): Promise<Buffer | null> {
+    if (!this.mustJudge(target, clientAddress)) return null;
+    const { clock } = this.#host;
+    if (clock.now() >= this.#skipsHostsUntil) {
+      const separation = await this.separation(target, clientAddress);
+      if (separation === null) return ACCOUNTS_UNREADABLE;
+      const { hosts, hostsRead } = separation;
+      if (hosts.length > 0 || hostsRead > FEW_HOSTS) this.#skipsHostsUntil = clock.now() + SKIP_HOSTS_MS;
+      if (hosts.length === 0) return null;
+    }
+    return (await this.judge(target, name, clientAddress)).refusal;
+  }
+
   /** Resolves with null if the accounts cannot be read. All clients that wait together share one query. */
   async separation(target: Backend, clientAddress: string, source?: string): Promise<Separation | null> {
     const rows = await this.#reader(target, 'quick').read(HOSTS_SQL, LOGINS_IDLE_MS);
     if (rows === null) return null;
     const { client, seen } = this.#addresses(rows, clientAddress, source);
     const hosts = rows.map(([, host]) => host ?? '');
-    return { hosts: separatingHosts(hosts, client, seen), client, seen };
+    return { hosts: separatingHosts(hosts, client, seen), hostsRead: hosts.length, client, seen };
   }
 
   /** Each row begins with the address of the proxy as the server sees it, which is right behind NAT too. */
-  #addresses(rows: Rows, clientAddress: string, source: string | undefined): Omit<Separation, 'hosts'> {
+  #addresses(rows: Rows, clientAddress: string, source: string | undefined): Pick<Separation, 'client' | 'seen'> {
     const client = matchedAddress(clientAddress);
     const proxy = source ?? rows[0]?.[0] ?? '';
     return { client, seen: this.#host.sendsHeader && headerNames(client, proxy) ? client : proxy };

@@ -168,9 +168,9 @@ async function accountRefusal(
   deadline: number,
 ): Promise<Buffer | null> {
   const { address } = identity.client;
-  if (isMaster && !host.accounts.mustJudge(target, address)) return null;
+  if (isMaster) return host.accounts.refusal(target, loginNameOf(identity), address);
   const { refusal, candidates } = await host.accounts.judge(target, loginNameOf(identity), address);
-  return refusal ?? (isMaster ? null : refusalOfMaster(host, identity, candidates ?? [], deadline));
+  return refusal ?? refusalOfMaster(host, identity, candidates ?? [], deadline);
 }
 
 /** The client gets the server's own OK. Its status flags tell drivers, for example, how to escape strings. */

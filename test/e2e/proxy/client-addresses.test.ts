@@ -127,6 +127,14 @@ describe('the host of an account', () => {
       expect(await accountAt(portOf(way), CLIENT, { user: "'a'", ...way.options })).toMatch(/^1045 .*without quotes/);
   });
 
+  it('counts from the next login on, although no host has mattered to the last one', async () => {
+    await restartProxies();
+    const { split } = proxy.worker.ports;
+    expect(await accountAt(split, CLIENT, account)).toBe('app@%');
+    await createAccounts("a@'127.0.0.1'");
+    expect(await accountAt(split, CLIENT, { user: 'a' })).toMatch(/^1045 /);
+  });
+
   it.each(['127.0.0.%', '127.0.0.0/255.255.255.0'])("admits no outsider to the nodes' subnet %s", async (host) => {
     await createAccounts(`n@'${host}'`);
     for (const from of [CLIENT, OUTSIDER]) await expectOnAllWays(from, 'n');
