@@ -7,6 +7,9 @@ export type AccountName = Readonly<{ user: string; host: string }>;
 /** The condition for a row of mysql.user whose account a client can get over TCP. */
 export const ALLOWS_LOGIN = "(account_locked = 'N' AND plugin NOT IN ('auth_socket', 'mysql_no_login'))";
 
+/** The condition for a row of mysql.user whose plugin is none of MySQL's own for passwords. */
+export const HAS_FOREIGN_PLUGIN = "plugin NOT IN ('caching_sha2_password', 'sha256_password', 'mysql_native_password')";
+
 /** The forms of an IPv4 host, in the order in which MySQL tries them. */
 const FORM = { ADDRESS: 0, CIDR: 1, NETMASK: 2, OTHER: 3 } as const;
 const FULL_MASK = 0xffff_ffff;

@@ -9,7 +9,7 @@ import type { ProxyWorkerOptions } from '../../proxy/worker.ts';
 
 /** Returns the options of the statement-aware port. Its certificates are reloaded while it runs. */
 export function splitOptions(
-  { split, proxy, security }: NodeConfig,
+  { split, proxy, security, self }: NodeConfig,
   live: LiveConfig,
 ): NonNullable<ProxyWorkerOptions['split']> {
   const { certificate, settings } = split;
@@ -32,6 +32,7 @@ export function splitOptions(
       reads: () => live.now.split.settings.reads,
       certificate: shown === null ? null : () => shown.context,
       serverCa: servers === null ? null : () => servers.ca,
+      ownHost: self.host,
       serverNames: tls !== null && namesCount(tls),
       ownPasswords: () => [internalPassword(security.clusterSecret, 'proxy'), ...otherPasswords(security, 'proxy')],
       functions: new Set(settings.functions),

@@ -17,6 +17,7 @@ import { type Route, routeRead, routeWrite } from '../routing/router.ts';
 import type { SessionStates } from '../routing/session-states.ts';
 import { type Backend, NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { AccountLookup } from './accounts/account-lookup.ts';
+import { LocalServer } from './accounts/local-server.ts';
 import { SavedLogins } from './accounts/saved-logins.ts';
 import { StoredLocks } from './accounts/stored-locks.ts';
 import { ClientChannel } from './connections/client-channel.ts';
@@ -41,6 +42,8 @@ export type SplitSettings = Readonly<{
   serverCa: (() => Buffer) | null;
   /** Whether the host names in the servers' certificates are verified too. */
   serverNames: boolean;
+  /** The host of this node, as the views name it. */
+  ownHost: string;
   /** The passwords to try for the port's own account, phxsql_proxy. */
   ownPasswords: () => readonly string[];
   access: readonly AccessRule[];
@@ -96,12 +99,12 @@ export type SplitPortOptions = Readonly<{
 
 export function backendHostOf(
   options: Omit<SplitPortOptions, 'settings' | 'sessionStates'>,
-  { serverCa, serverNames }: SplitSettings,
+  { serverCa, serverNames, ownHost }: SplitSettings,
 ): BackendHost {
   const { clock, guard, confirmer, readBuffer, sendsHeader, limits } = options;
   const ids = options.ids ?? new ConnectionIds(clock, options.log);
   const connectMs = limits.backendConnectMs;
-  return { clock, guard, ids, confirmer, readBuffer, connectMs, sendsHeader, serverCa, serverNames };
+  return { clock, guard, ids, confirmer, readBuffer, connectMs, sendsHeader, serverCa, serverNames, ownHost };
 }
 
 /** The listener of the statement-aware port and its sessions. */
@@ -156,7 +159,9 @@ export class SplitPort implements SplitHost, DrainablePort {
       this.#unreadable += 1;
       this.log.warn('ended a session because an answer of its server could not be read', { backend: node, reason });
     };
-    this.backend = { ...backendHostOf(options, settings), unreadable };
+    const backend = { ...backendHostOf(options, settings), unreadable };
+    this.accounts = new AccountLookup(backend, settings.ownPasswords);
+    this.backend = { ...backend, localServer: new LocalServer(this.accounts, clock) };
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
     this.accounts = new AccountLookup(this.backend, settings.ownPasswords);
     this.savedLogins = new SavedLogins(this.accounts);

@@ -119,6 +119,11 @@ export class AccountLookup {
     return this.#reader(target, 'quick').read(sql, LOGINS_IDLE_MS);
   }
 
+  /** Returns the session in which the last quick query has run, unless it was closed since. */
+  sessionAt(target: Backend): BackendSession | null {
+    return this.#reader(target, 'quick').session;
+  }
+
   #reader(target: Backend, pace: Pace): AccountReader {
     const key = `${target.host}:${target.port} ${pace}`;
     const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords, pace);
@@ -207,6 +212,10 @@ class AccountReader {
     this.#pace = pace;
     this.#host = host;
     this.#passwords = passwords;
+  }
+
+  get session(): BackendSession | null {
+    return this.#session;
   }
 
   /** Resolves with null if the server does not let the port read its accounts. */

@@ -9,6 +9,7 @@ import {
   type AccountName,
   ALLOWS_LOGIN,
   getsSameAccount,
+  HAS_FOREIGN_PLUGIN,
   matchAccounts,
   separatingHosts,
 } from '../../../mysql/account-match.ts';
@@ -30,8 +31,7 @@ const OTHER_SOURCE = '127.0.0.254';
 
 /** An account with a certificate, a second factor or a foreign plugin works only through a relay. */
 const NEEDS_RELAY_SQL = `SELECT 1 FROM mysql.user WHERE ${ALLOWS_LOGIN} AND (ssl_type IN ('X509', 'SPECIFIED')
-  OR plugin NOT IN ('caching_sha2_password', 'sha256_password', 'mysql_native_password')
-  OR User_attributes->'$.multi_factor_authentication' IS NOT NULL) LIMIT 1`;
+  OR ${HAS_FOREIGN_PLUGIN} OR User_attributes->'$.multi_factor_authentication' IS NOT NULL) LIMIT 1`;
 const COUNTS_FAILURES_SQL = `SELECT 1 FROM mysql.user
   WHERE ${ALLOWS_LOGIN} AND User_attributes->'$.Password_locking' IS NOT NULL LIMIT 1`;
 const BOUND_ACCOUNTS_SQL = `SELECT User, Host, ${ALLOWS_LOGIN} FROM mysql.user WHERE User = ''

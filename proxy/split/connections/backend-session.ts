@@ -23,6 +23,8 @@ export class BackendSession {
   readonly connection: ServerConnection;
   /** When the session last ran a command that resets its wait_timeout. */
   usedAt = 0;
+  /** Called when the server has accepted the login. Queries from here share a round trip with the session's set-up. */
+  onAccepted: () => void = () => {};
   #executed = Watermark.NONE;
   #lastGtids = '';
   #copied: Copied = 'nothing';
@@ -110,11 +112,13 @@ export class BackendSession {
   // --- the port's own commands
 
   /** Returns null on success, or the server's ERR packet. Rejects with MYSQL_DOWN or MYSQL_AUTH. */
-  login(login: Login): Promise<Buffer | null> {
+  async login(login: Login): Promise<Buffer | null> {
     const capabilities = (login.capabilities & this.connection.greeting.capabilities) >>> 0;
     this.#multiStatements = hasCapability(capabilities, CAPABILITY.MULTI_STATEMENTS);
     this.#database = login.database;
-    return this.connection.login(login);
+    const refused = await this.connection.login(login);
+    if (refused === null) this.onAccepted();
+    return refused;
   }
 
   /** Runs any command that is answered like a query. Rejects with ServerRefused or MYSQL_DOWN. */

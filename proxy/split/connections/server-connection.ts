@@ -2,7 +2,6 @@
 
 import { constants, publicEncrypt } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
-import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { copyOf, tryWriteTo, writeTo } from '../../../base/system/direct-io.ts';
@@ -24,7 +23,7 @@ import type { LeaseGuard } from '../../routing/lease-guard.ts';
 import type { ReadConfirmer, ReadHolder } from '../../routing/read-confirmer.ts';
 import type { Backend } from '../../routing/view.ts';
 import type { Reply } from './reply.ts';
-import { contextTrusting } from './tls-context.ts';
+import { connectTls, type ServerTrust } from './server-tls.ts';
 
 /** The error of a statement that KILL QUERY has ended. */
 export const QUERY_INTERRUPTED = 1317;
@@ -64,30 +63,31 @@ export type Login = Pick<ClientLoginOptions, 'capabilities' | 'charset' | 'attri
 export const encryptForServer = (key: string, bytes: Buffer): Buffer =>
   publicEncrypt({ key, padding: constants.RSA_PKCS1_OAEP_PADDING }, bytes);
 
-export type BackendHost = Readonly<{
-  clock: Clock;
-  guard: LeaseGuard;
-  ids: ConnectionIds;
-  /**
-   * With fresh_reads = "quorum", the master's answers are held until a majority has confirmed its epoch. Null if the
-   * lease is enough.
-   */
-  confirmer: ReadConfirmer | null;
-  /** All server connections of a worker read into this buffer. Each chunk is copied before the event loop turns. */
-  readBuffer: Buffer;
-  connectMs: number;
-  /** Whether servers get the client's address in a PROXY header. */
-  sendsHeader: boolean;
-  /**
-   * The authorities that must have signed the servers' certificates. Null accepts any certificate, because MySQL's
-   * default ones are self-signed.
-   */
-  serverCa: (() => Buffer) | null;
-  /** Whether a certificate must also name the host that was dialled. */
-  serverNames: boolean;
-  /** Called when a session is ended because the port cannot read what its server has sent. */
-  unreadable?: (node: number, reason: string) => void;
-}>;
+export type BackendHost = ServerTrust &
+  Readonly<{
+    clock: Clock;
+    guard: LeaseGuard;
+    ids: ConnectionIds;
+    /**
+     * With fresh_reads = "quorum", the master's answers are held until a majority has confirmed its epoch. Null if the
+     * lease is enough.
+     */
+    confirmer: ReadConfirmer | null;
+    /** All server connections of a worker read into this buffer. Each chunk is copied before the event loop turns. */
+    readBuffer: Buffer;
+    connectMs: number;
+    /** Whether servers get the client's address in a PROXY header. */
+    sendsHeader: boolean;
+    /** The host of this node, as the views name it. */
+    ownHost: string;
+    /** See accounts/local-server.ts. Without it, only a server on loopback is reached without TLS. */
+    localServer?: Readonly<{ keysOf(target: Backend): Promise<readonly string[]> }>;
+    /** Called when a session is ended because the port cannot read what its server has sent. */
+    unreadable?: (node: number, reason: string) => void;
+  }>;
+
+export const isOnThisHost = ({ host }: Backend, { ownHost }: BackendHost): boolean =>
+  host === ownHost || isLoopback(host);
 
 /** The answer to one of the port's own queries. `ok` is its last packet. See BackendSession.reportAfter. */
 export type OwnAnswer = Readonly<{ rows: readonly (readonly (string | null)[])[]; ok: TrackedOk }>;
@@ -160,10 +160,14 @@ export class ServerConnection implements ReadHolder {
   #socket: Socket;
   readonly #host: BackendHost;
   #attributes = false;
+  #encrypt = encryptForServer;
   readonly #reader = new PacketReader({ maxPayloadBytes: OWN_ANSWER_BYTES_MAX });
   #waiting: { resolve: (payload: Buffer) => void; reject: (error: Error) => void } | null = null;
   readonly #inbox: Buffer[] = [];
   #activity: Activity = { kind: 'greeted' };
+  /** How many of the port's own commands wait for their answers, and the answer to the last of those. */
+  #unanswered = 0;
+  #lastAnswer: Promise<OwnAnswer> | null = null;
   readonly #held = new HeldReads();
   readonly #unconfirmed: Buffer[] = [];
   #clientFull = false;
@@ -192,7 +196,10 @@ export class ServerConnection implements ReadHolder {
   ): Promise<ServerConnection> {
     for (let skipped = 0; ; skipped += 1) {
       const session = await ServerConnection.dial(target, epoch, host, client);
-      if (!host.ids.mustSkip(target.node, session.greeting.connectionId, skipped)) return session;
+      if (!host.ids.mustSkip(target.node, session.greeting.connectionId, skipped)) {
+        if (session.secure && target.host === host.ownHost) await session.#spareTls();
+        return session;
+      }
       await host.ids.skip(target.node, (bytes) => {
         session.#socket.write(bytes);
         return session.whenClosed();
@@ -200,8 +207,22 @@ export class ServerConnection implements ReadHolder {
     }
   }
 
+  /** Lets the login at this node's own server use TLS only if the client does. */
+  async #spareTls(): Promise<void> {
+    const { localAddress, remoteAddress } = this.#socket;
+    // The node's name may stand for an address that is translated on another machine.
+    if (localAddress === undefined || localAddress !== remoteAddress) return;
+    const keys = (await this.#host.localServer?.keysOf(this.target)) ?? [];
+    if (keys.length === 0) return;
+    this.secure = false;
+    this.#encrypt = (key, bytes) => {
+      if (!keys.includes(key.trim())) throw new PhxError('MYSQL_AUTH', 'the server has shown another RSA key over TLS');
+      return encryptForServer(key, bytes);
+    };
+  }
+
   /**
-   * Connects and waits for the greeting. The login will use TLS unless the server is on this machine. Rejects with
+   * Connects and waits for the greeting. The login will use TLS unless the server is on loopback. Rejects with
    * MYSQL_DOWN or ServerRefused.
    */
   static async dial(
@@ -219,7 +240,7 @@ export class ServerConnection implements ReadHolder {
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: KEEPALIVE_MS,
-      ...(isLoopback(target.host)
+      ...(isOnThisHost(target, host)
         ? {
             onread: {
               buffer: host.readBuffer,
@@ -321,7 +342,7 @@ export class ServerConnection implements ReadHolder {
         next: () => this.#next(),
         startTls: secure ? () => this.#startTls() : undefined,
       },
-      { ...options, capabilities, greeting, secure, encrypt: encryptForServer },
+      { ...options, capabilities, greeting, secure, encrypt: this.#encrypt },
     );
     if (result.kind === 'refused') return result.err;
     if (result.kind === 'unable') {
@@ -340,22 +361,36 @@ export class ServerConnection implements ReadHolder {
     return encodeQueryFor(sql, this.#attributes);
   }
 
-  /** Runs any command that is answered like a query. Rejects with ServerRefused or MYSQL_DOWN. */
+  /**
+   * Runs any command that is answered like a query. It is sent without waiting for the answers to earlier ones, so
+   * several take one round trip. Rejects with ServerRefused or MYSQL_DOWN.
+   */
   command(payload: Buffer, what: string, waitMs: number): Promise<OwnAnswer> {
-    return this.#within(waitMs, () => this.#command(payload, what));
-  }
-
-  async #command(payload: Buffer, what: string): Promise<OwnAnswer> {
     this.#activity = ASKING;
     this.#send(payload, 0);
+    const before = this.#lastAnswer;
+    this.#unanswered += 1;
+    this.#lastAnswer = this.#within(waitMs, () => this.#answerAfter(before, what));
+    return this.#lastAnswer;
+  }
+
+  async #answerAfter(before: Promise<OwnAnswer> | null, what: string): Promise<OwnAnswer> {
     const reader = new ResultReader({ deprecateEof: !this.eofPackets, optionalMetadata: this.optionalMetadata });
     let result: QueryResult | null = null;
-    let last: Buffer = payload;
-    while (result === null) {
-      last = await this.#next();
-      result = reader.push(last);
+    let last: Buffer;
+    try {
+      await before?.catch((error: unknown) => {
+        if (!(error instanceof ServerRefused) || error.endsSession) throw error;
+      });
+      do {
+        last = await this.#next();
+        result = reader.push(last);
+      } while (result === null);
+    } finally {
+      this.#unanswered -= 1;
+      if (this.#unanswered === 0) this.#lastAnswer = null;
     }
-    this.#activity = IDLE;
+    if (this.#unanswered === 0) this.#activity = IDLE;
     if (result.kind === 'err') throw new ServerRefused(what.slice(0, 100), last);
     const ok = this.eofPackets && result.kind === 'rows' ? parseEofAsOk(last) : parseTrackedOk(last);
     return { rows: result.kind === 'rows' ? result.rows : [], ok };
@@ -465,19 +500,11 @@ export class ServerConnection implements ReadHolder {
   }
 
   async #startTls(): Promise<void> {
-    const { serverCa, serverNames } = this.#host;
     const plain = this.#socket;
     plain.pause();
     for (const event of ['data', 'error', 'end', 'close', 'drain'] as const) plain.removeAllListeners(event);
     plain.on('error', () => {}); // The TLS socket reports the error too.
-    const secure = connectTls({
-      socket: plain,
-      // A certificate's name is often arbitrary, so by default only its authority is checked.
-      rejectUnauthorized: serverCa !== null,
-      checkServerIdentity: (_, certificate) =>
-        serverNames ? checkServerIdentity(this.target.host, certificate) : undefined,
-      secureContext: contextTrusting(serverCa?.() ?? null),
-    });
+    const secure = connectTls(plain, this.target, this.#host);
     await new Promise<void>((resolve, reject) => {
       secure.once('secureConnect', resolve);
       secure.once('error', reject);

@@ -17,7 +17,7 @@ import { type LoginHost, loggingFailure } from './authenticate.ts';
 import { refusalOfMaster } from './blocked-accounts.ts';
 import { firstServer, RETRY_MS } from './first-server.ts';
 import type { Greeted } from './greet.ts';
-import { tlsRefusal } from './tls-requirement.ts';
+import { watchTlsRequirement } from './tls-requirement.ts';
 
 /** A further check of a login that a server has accepted. */
 export interface LoginCheck {
@@ -143,11 +143,12 @@ async function tryServer(
   deadline: number,
 ): Promise<Buffer | null> {
   const { credentials, client } = servers.identity;
+  const tlsRefusal = watchTlsRequirement(server, credentials, client.address, host.accounts);
   try {
     const refused =
       (await accountRefusal(host, servers.identity, server, deadline)) ??
       (await servers.logIn(server)) ??
-      (await tlsRefusal(server, credentials, client.address, host.accounts));
+      (await tlsRefusal());
     return refused ?? (await guest?.refusal(server)) ?? null;
   } catch (error) {
     if (error instanceof ServerRefused) return error.err;

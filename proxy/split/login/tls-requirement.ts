@@ -18,8 +18,24 @@ type Requirement = 'none' | 'account' | 'server' | 'unknown';
 /** The clause as SHOW CREATE USER prints it. It comes before the account's comment, which may hold any text. */
 const REQUIRE_CLAUSE = / REQUIRE (?:(NONE|SSL|X509) PASSWORD EXPIRE|(?:SUBJECT|ISSUER|CIPHER) ')/;
 
-/** `server` has accepted the login. Returns the ERR that MySQL would have given the client's connection, or null. */
-export async function tlsRefusal(
+/**
+ * Call it before the login, and call the function that it returns once `server` has accepted that. The function returns
+ * the ERR that MySQL would have given the client's connection, or null.
+ */
+export function watchTlsRequirement(
+  server: BackendSession,
+  credentials: Credentials,
+  clientAddress: string,
+  accounts: AccountLookup,
+): () => Promise<Buffer | null> {
+  let refusal: Promise<Buffer | null> | null = null;
+  const check = (): Promise<Buffer | null> => (refusal ??= tlsRefusal(server, credentials, clientAddress, accounts));
+  // Nobody asks for the result if the rest of the login fails.
+  server.onAccepted = () => void check().catch(() => {});
+  return check;
+}
+
+async function tlsRefusal(
   server: BackendSession,
   credentials: Credentials,
   clientAddress: string,
@@ -52,15 +68,23 @@ export async function tlsRefusal(
 
 /** Every account may see its own definition, unless its password has expired or it has used up its queries. */
 async function askSession(server: BackendSession): Promise<Requirement> {
+  const [definition, serverRequiresTls] = await Promise.all([
+    firstValue(server, 'SHOW CREATE USER CURRENT_USER()'),
+    firstValue(server, 'SELECT @@require_secure_transport LIMIT 1'),
+  ]);
+  const clause = REQUIRE_CLAUSE.exec(definition ?? '');
+  if (clause === null) return 'unknown';
+  if (clause[1] !== 'NONE') return 'account';
+  if (serverRequiresTls === null) return 'unknown';
+  return serverRequiresTls === '0' ? 'none' : 'server';
+}
+
+/** Returns null if the server refuses the query but keeps the session. */
+async function firstValue(server: BackendSession, sql: string): Promise<string | null> {
   try {
-    const definition = (await server.query('SHOW CREATE USER CURRENT_USER()')).rows[0]?.[0] ?? '';
-    const clause = REQUIRE_CLAUSE.exec(definition);
-    if (clause === null) return 'unknown';
-    if (clause[1] !== 'NONE') return 'account';
-    const { rows } = await server.query('SELECT @@require_secure_transport LIMIT 1');
-    return rows[0]?.[0] === '0' ? 'none' : 'server';
+    return (await server.query(sql)).rows[0]?.[0] ?? '';
   } catch (error) {
-    if (error instanceof ServerRefused) return 'unknown';
+    if (error instanceof ServerRefused && !error.endsSession) return null;
     throw error;
   }
 }

@@ -1,9 +1,9 @@
 /** The rules of MySQL's accounts hold for clients of the statement-aware port as they do on the server itself. */
 
-import { X509Certificate } from 'node:crypto';
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -164,6 +164,110 @@ describe.each([false, true])('TLS requirements, with servers on other hosts: %s'
     expect(await who(connection)).toBe('master');
     await connection.end();
     (await dial(proxy, { ...user, password: 'new' })).destroy();
+  });
+});
+
+const sessionStatus = (name: string): string =>
+  `SELECT VARIABLE_VALUE AS name FROM performance_schema.session_status WHERE VARIABLE_NAME = '${name}'`;
+
+/** Logs in, and returns what the master answers to `sql`. */
+async function askOnce(proxy: TestWorker, options: ConnectionOptions, sql: string): Promise<string> {
+  const connection = await dial(proxy, options);
+  return who(connection, sql).finally(() => connection.end());
+}
+
+describe('a server on another host', () => {
+  it('lets the port resume its TLS session until the certificate is loaded again', async () => {
+    await using proxy = await startProxy({ remote: true });
+    const isResumed = (): Promise<string> => askOnce(proxy, {}, sessionStatus('Ssl_sessions_reused'));
+    // At a client's first login, the port's own connection would take the full handshake.
+    await isResumed();
+    await servers.both('ALTER INSTANCE RELOAD TLS');
+    expect([await isResumed(), await isResumed(), await isResumed()]).toEqual(['0', '1', '1']);
+    await servers.both('ALTER INSTANCE RELOAD TLS');
+    expect([await isResumed(), await isResumed()]).toEqual(['0', '1']);
+  });
+
+  it('tells the client that init_connect has failed, although the port has sent several queries at once', async () => {
+    const user = await createUser();
+    await using proxy = await startProxy({ remote: true });
+    await setGlobal('init_connect', "'CALL nothing()'");
+    expect(await tryRead(proxy.worker.ports.split, user)).toMatch(/^1184 08S01 .*init_connect/);
+  });
+});
+
+describe("a server at the node's own address", () => {
+  const OWN = `${INTERNAL_ACCOUNTS.proxy}@'%'`;
+
+  async function startOwn(port = servers.master.port): Promise<TestWorker> {
+    const proxy = await servers.proxy({ ownPasswords: () => [PROXY_PASSWORD], ownHost: '0.0.0.0' });
+    proxy.set({ master: { node: 1, host: '0.0.0.0', port }, replicas: [] });
+    return proxy;
+  }
+
+  const hasTls = async (proxy: TestWorker, options: ConnectionOptions = {}): Promise<boolean> =>
+    (await askOnce(proxy, options, sessionStatus('Ssl_cipher'))) !== '';
+
+  it.each(['caching_sha2_password', 'sha256_password'])('gets TLS only if a client of %s has it', async (plugin) => {
+    const user = await createUser('', plugin);
+    await using proxy = await startOwn();
+    // At the first login the server has no hash in its cache, so the password is encrypted with its key.
+    expect([await hasTls(proxy, user), await hasTls(proxy, user)]).toEqual([false, false]);
+    expect(await hasTls(proxy, { ...user, ...TLS })).toBe(true);
+    await expect(dial(proxy, { ...user, password: 'wrong' })).rejects.toMatchObject({ errno: 1045 });
+  });
+
+  it('applies the TLS requirements itself', async () => {
+    const user = await createUser('REQUIRE SSL');
+    await using proxy = await startOwn();
+    const { split } = proxy.worker.ports;
+    expect(await tryRead(split, user)).toMatch(/^1045 /);
+    await setGlobal('require_secure_transport', 'ON');
+    expect(await tryRead(split, account)).toMatch(/^3159 /);
+    expect(await tryRead(split, { ...user, ...TLS })).toBe('master');
+  });
+
+  it('gets TLS while an account may need its password in clear text', async () => {
+    const { user } = await createUser();
+    onTestFinished(() => servers.both(`DROP USER ${user}`));
+    await servers.both(`UPDATE mysql.user SET plugin = 'authentication_pam' WHERE User = '${user}'`);
+    await using proxy = await startOwn();
+    expect(await hasTls(proxy)).toBe(true);
+  });
+
+  it("gets TLS as soon as the port's own connection no longer proves who listens there", async () => {
+    await using proxy = await startOwn();
+    expect(await hasTls(proxy)).toBe(false);
+    onTestFinished(() => servers.both(`ALTER USER ${OWN} ACCOUNT UNLOCK`));
+    await servers.both(`ALTER USER ${OWN} ACCOUNT LOCK`);
+    const own = `SELECT ID AS id FROM performance_schema.processlist WHERE USER = '${INTERNAL_ACCOUNTS.proxy}'`;
+    const isGone = async (): Promise<boolean> => {
+      const left = await servers.master.query<{ id: number }>(own);
+      // The session of an earlier test may end by itself meanwhile.
+      for (const { id } of left) await servers.master.query(`KILL ${id}`).catch(() => {});
+      return left.length === 0;
+    };
+    await eventually("the end of the port's own sessions", isGone);
+    expect(await hasTls(proxy)).toBe(true);
+  });
+
+  it('gets no password that is encrypted with another key than it has shown over TLS', async () => {
+    const user = await createUser();
+    const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+    const otherKey = publicKey.export({ type: 'spki', format: 'pem' }).toString();
+    const withOtherKey = (chunk: Buffer): Buffer =>
+      Buffer.from(chunk.toString('latin1').replace(/-+BEGIN PUBLIC KEY.*END PUBLIC KEY-+\n/s, otherKey), 'latin1');
+    const inBetween = createServer((socket) => {
+      const onward = connect({ host: '127.0.0.1', port: servers.master.port });
+      for (const each of [socket, onward]) each.on('error', () => {}).unref();
+      socket.pipe(onward);
+      onward.on('data', (chunk: Buffer) => socket.write(withOtherKey(chunk))).on('end', () => socket.end());
+    }).listen(0, '127.0.0.1');
+    onTestFinished(() => void inBetween.close());
+    await once(inBetween, 'listening');
+    await using proxy = await startOwn((inBetween.address() as AddressInfo).port);
+    expect(await tryRead(proxy.worker.ports.split, user)).toMatch(/^1251 .*invalid public key/);
+    expect(await tryRead(proxy.worker.ports.split, { ...user, ...TLS })).toBe('master');
   });
 });
 

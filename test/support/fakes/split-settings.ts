@@ -9,6 +9,7 @@ export const DEFAULT_SPLIT_SETTINGS: SplitSettings = {
   requireTls: false,
   serverCa: null,
   serverNames: false,
+  ownHost: '127.0.0.1',
   ownPasswords: () => [],
   access: [],
   rates: [],

@@ -16,7 +16,7 @@ import { DEFAULT_SPLIT_LIMITS } from '../../../../../proxy/split/host.ts';
 import { makeSelfSigned } from '../../../../../proxy/split/login/port-keys.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../support/fakes/split-settings.ts';
 import { createConnection } from '../../../../support/mysql-client.ts';
-import { TestWorker } from '../../fakes.ts';
+import { TestWorker, until } from '../../fakes.ts';
 import { FakeMysqld } from '../fake-mysqld.ts';
 
 /** A self-signed certificate in a file. It is also the only authority that its owner trusts. */
@@ -94,6 +94,25 @@ it("with the company's authority a server has to be the one that was dialled, be
   await certify('0.0.0.0');
   (await createConnection({ ...at, ssl })).destroy();
   expect(server.logins).toHaveLength(1);
+});
+
+it('a login over TLS asks for the TLS requirements and sets the session up in one round trip', async () => {
+  using pem = await Pem.make();
+  let answers = true;
+  const script = (): null | undefined => (answers ? undefined : null);
+  await using server = await FakeMysqld.start('first', script, () => pem.files.context);
+  const split = { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS };
+  await using proxy = await TestWorker.start({}, { split });
+  proxy.master(1, server.port, 1);
+  proxy.set({ master: { node: 1, host: '0.0.0.0', port: server.port } });
+  const at = { host: '127.0.0.1', port: proxy.worker.ports.split, user: 'app', password: 'pw' };
+  // The first login also learns the server's defaults.
+  await (await createConnection({ ...at, ssl: { rejectUnauthorized: false } })).end();
+  answers = false;
+  server.statements.length = 0;
+  createConnection(at).catch(() => {});
+  await until(() => server.statements.length === 3, 'three statements without an answer');
+  expect(server.statements.map((sql) => sql.split(' ')[0])).toEqual(['SHOW', 'SELECT', 'SET']);
 });
 
 it('a client can resume its TLS session although the port asks for a certificate', async () => {
