@@ -200,6 +200,7 @@ export class SplitSession {
           : commands.serve(command));
       }
       noteUnlockedTables(servers);
+      servers.timeRead();
       this.#enter('idle');
       this.#account?.runner.endIfDue();
     }

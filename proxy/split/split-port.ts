@@ -28,6 +28,7 @@ import { Access, type AccessRule } from './login/access.ts';
 import { CredentialCache } from './login/credential-cache.ts';
 import { type PortCertificate, PortKeys } from './login/port-keys.ts';
 import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
+import { ShortSessions } from './servers/short-sessions.ts';
 import { SplitSession } from './session.ts';
 import type { KnownFunctions } from './sql/classify.ts';
 import { kindOfTie, type TieKind } from './state/master-tie.ts';
@@ -119,6 +120,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   readonly passwords = new CredentialCache();
   readonly accounts: AccountLookup;
   readonly savedLogins: SavedLogins;
+  readonly shortSessions: ShortSessions;
   readonly storedLocks: StoredLocks;
   readonly sessionStates: SessionStates;
   readonly commitSearch: CommitSearch | null;
@@ -163,7 +165,7 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.accounts = new AccountLookup(backend, settings.ownPasswords);
     this.backend = { ...backend, localServer: new LocalServer(this.accounts, clock) };
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
-    this.accounts = new AccountLookup(this.backend, settings.ownPasswords);
+    this.shortSessions = new ShortSessions(clock);
     this.savedLogins = new SavedLogins(this.accounts);
     this.storedLocks = new StoredLocks(this.accounts, clock);
     this.views = new ViewCache(settings.functions);

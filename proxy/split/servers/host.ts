@@ -11,6 +11,7 @@ import type { StoredLocks } from '../accounts/stored-locks.ts';
 import type { BackendHost } from '../connections/server-connection.ts';
 import type { ReadFloor } from '../consistency/read-floor.ts';
 import type { ViewCache } from '../state/views.ts';
+import type { ShortSessions } from './short-sessions.ts';
 
 /** Times are in milliseconds. */
 export type ServerLimits = Readonly<{
@@ -36,6 +37,7 @@ export interface ServersHost {
   readonly backend: BackendHost;
   readonly accounts: AccountLookup;
   readonly savedLogins: SavedLogins;
+  readonly shortSessions: ShortSessions;
   readonly storedLocks: StoredLocks;
   readonly sessionStates: SessionStates;
   /** This is null on the dump port. */

@@ -11,6 +11,7 @@ import type { Killer } from './kill.ts';
 import { type MasterEvents, MasterLink } from './master-link.ts';
 import { ReplicaLink } from './replica-link.ts';
 import { type Identity, SessionOpener } from './session-opener.ts';
+import { FirstReads } from './short-sessions.ts';
 
 export class Servers implements Killer {
   readonly host: ServersHost;
@@ -18,6 +19,7 @@ export class Servers implements Killer {
   readonly state: SessionState;
   readonly position = new ReadPosition();
   readonly tableLocks: SessionTableLocks;
+  readonly firstReads: FirstReads;
   readonly master: MasterLink;
   readonly replica: ReplicaLink;
   readonly #opener: SessionOpener;
@@ -27,6 +29,7 @@ export class Servers implements Killer {
     this.identity = identity;
     this.state = state;
     this.tableLocks = new SessionTableLocks(host.floor.tableLocks);
+    this.firstReads = new FirstReads(host.shortSessions, identity.credentials.user);
     state.outlivesTransactions = () =>
       host.limits.answersLostTransactions && host.commitSearch !== null && host.view.appends !== undefined;
     const opener = new SessionOpener(host, identity, state);
@@ -77,7 +80,15 @@ export class Servers implements Killer {
     this.replica.onView();
   }
 
+  /** Call it after each command. Only the time on a server counts for a read, and not the port's own waits before it. */
+  timeRead(): void {
+    if (!this.firstReads.isReading) return;
+    const sentAt = Math.max(this.master.session?.usedAt ?? 0, this.replica.session?.usedAt ?? 0);
+    this.firstReads.took(this.host.clock.now() - sentAt);
+  }
+
   close(): void {
+    if (!this.closed) this.firstReads.end();
     this.#opener.close();
     this.tableLocks.close();
     this.master.close();

@@ -3,6 +3,7 @@
 import { ruleHolds } from '../../../base/rules.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { Command } from '../connections/client-channel.ts';
+import { isOnThisHost } from '../connections/server-connection.ts';
 import { Watermark } from '../consistency/watermark.ts';
 import type { Servers } from '../servers/servers.ts';
 import { isSystemSchema, type Statement } from '../sql/classify.ts';
@@ -38,7 +39,14 @@ export function chooseServer(servers: Servers, statement: Statement, command: Co
   }
   if (host.readsOnMaster && !statement.asksForReplica) return MASTER;
   const isRead = command.long === null && statement.route === 'read';
-  return isRead && state.readsAtMaster === '' && !isSystemSchema(state.database) ? REPLICA : MASTER;
+  if (!isRead || state.readsAtMaster !== '' || isSystemSchema(state.database)) return MASTER;
+  return !statement.asksForReplica && servers.firstReads.begin() && needsFarLogin(servers) ? MASTER : REPLICA;
+}
+
+/** Whether the master could run a read at once, while a replica would first need a login on another host. */
+function needsFarLogin({ host, master, replica }: Servers): boolean {
+  if (master.usable === null || replica.session !== null) return false;
+  return !host.view.replicas.some((each) => isOnThisHost(each, host.backend));
 }
 
 /** Returns the error for a statement that asks for something that was lost with a server, and otherwise ''. */
