@@ -43,18 +43,30 @@ export const isBlank = (byte: number | undefined): boolean =>
 const takesEscapes = (quote: number | undefined, mode: TextMode): boolean =>
   mode.backslashEscapes && (quote === QUOTE || (quote === DOUBLE_QUOTE && !mode.ansiQuotes));
 
+/** After this many bytes without a quote or a backslash, a search for the next quote is quicker than a loop. */
+const PLAIN_BYTES = 48;
+
 /** Returns the end of the quoted text at `at`, or `at` if there is none. It is Infinity if the text is not closed. */
 export function quotedEnd(sql: Buffer, at: number, mode: TextMode): number {
   const quote = sql[at];
   if (quote !== QUOTE && quote !== DOUBLE_QUOTE && quote !== BACKQUOTE) return at;
   const escapes = takesEscapes(quote, mode);
   const pairs = PAIRS.get(mode.charset);
-  for (let i = at + 1; i < sql.length; i += 1) {
+  const { length } = sql;
+  for (let i = at + 1, plainFrom = i; i < length; i += 1) {
     const byte = sql[i];
     if (byte === quote) {
-      if (sql[i + 1] !== quote) return i + 1;
-      i += 1;
-    } else if ((byte === BACKSLASH && escapes) || isPair(sql, i, pairs)) i += 1;
+      if (i + 1 === length || sql[i + 1] !== quote) return i + 1;
+      plainFrom = ++i;
+    } else if (byte === BACKSLASH && escapes) plainFrom = ++i;
+    else if (pairs !== undefined) i += isPair(sql, i, pairs) ? 1 : 0;
+    else if (i - plainFrom >= PLAIN_BYTES) {
+      const next = sql.indexOf(quote as number, i);
+      if (next < 0) break;
+      // The loop goes on before any backslashes, which may escape each other or the quote.
+      for (i = next - 1; escapes && sql[i] === BACKSLASH;) i -= 1;
+      plainFrom = i;
+    }
   }
   return Number.POSITIVE_INFINITY;
 }
@@ -64,9 +76,10 @@ const endsDashes = (byte: number | undefined): boolean => byte === undefined || 
 
 /** Returns the end of the word at `at`, or `at` if there is none. */
 export function wordEnd(sql: Buffer, at: number, mode: TextMode): number {
-  const pairs = PAIRS.get(mode.charset);
+  const { length } = sql;
   let to = at;
-  while (WORD[sql[to] ?? 0] === 1) to += isPair(sql, to, pairs) ? 2 : 1;
+  while (to < length && WORD[sql[to] as number] === 1)
+    to += (sql[to] as number) > DELETE && isPair(sql, to, PAIRS.get(mode.charset)) ? 2 : 1;
   return to;
 }
 
@@ -120,7 +133,7 @@ export class Tokenizer {
   next(): boolean {
     const sql = this.#sql;
     let at = this.to;
-    while (isBlank(sql[at])) at += 1;
+    while (at < sql.length && isBlank(sql[at])) at += 1;
     if (at >= sql.length) return false;
     const end = this.#read(at);
     this.from = at;

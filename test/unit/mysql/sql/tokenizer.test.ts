@@ -1,7 +1,8 @@
 // Checks where the tokenizer lets words, quotes and comments end.
 
 import { expect, test } from 'vitest';
-import { type TextMode, Tokenizer } from '../../../../mysql/sql/tokenizer.ts';
+import { Prng } from '../../../../base/prng.ts';
+import { quotedEnd, type TextMode, Tokenizer } from '../../../../mysql/sql/tokenizer.ts';
 
 function pieces(text: string, change: Partial<TextMode> = {}): string {
   const sql = Buffer.from(text, 'latin1');
@@ -32,4 +33,17 @@ test.each<[string, string, Partial<TextMode>, string]>([
   ['an unclosed string runs to the end', "'a\\", {}, "open string['a\\]"],
 ])('%s', (_, text, mode, expected) => {
   expect(pieces(text, mode)).toBe(expected);
+});
+
+test.each<[boolean, RegExp]>([
+  [true, /^'(?:[^'\\]|\\.|'')*'(?!')/],
+  [false, /^'(?:[^']|'')*'(?!')/],
+])('a long string ends where a regular expression says, with backslashEscapes = %s', (backslashEscapes, string) => {
+  const prng = new Prng(1);
+  for (let i = 0; i < 3000; i += 1) {
+    const piece = (): string => prng.pick(["'", "''", '\\', '\\\\', "\\'", 'a'.repeat(prng.below(120))]);
+    const text = `'${Array.from({ length: prng.below(12) }, piece).join('')}`;
+    const end = quotedEnd(Buffer.from(text), 0, { charset: 'utf8', backslashEscapes, ansiQuotes: false });
+    expect(end, text).toBe(string.exec(text)?.[0].length ?? Number.POSITIVE_INFINITY);
+  }
 });
