@@ -93,7 +93,8 @@ export class ByteReader {
   }
 
   text(length: number): string {
-    return this.bytes(length).toString('utf8');
+    const at = this.#advance(length);
+    return this.#bytes.toString('utf8', at, at + length);
   }
 
   /** Reads a NUL-terminated string and consumes the NUL. */

@@ -101,7 +101,8 @@ export class CompressedStream {
     const expand = this.#compression.algorithm === 'zlib' ? inflateSync : zstdDecompressSync;
     let why: string;
     try {
-      const bytes = expand(body, { maxOutputLength: before });
+      // With room for more than the frame, one call expands it into one buffer.
+      const bytes = expand(body, { maxOutputLength: before, chunkSize: before + zlib.Z_MIN_CHUNK });
       if (bytes.length === before) return bytes;
       why = `${bytes.length} bytes where it says ${before}`;
     } catch (error) {

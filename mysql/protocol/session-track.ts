@@ -31,6 +31,7 @@ export type TrackedOk = Readonly<{
 }>;
 
 const NO_INFO = Buffer.alloc(0);
+const NO_COUNTS = Buffer.from([0, 0]);
 
 const TYPE = { VARIABLE: 0, SCHEMA: 1, STATE: 2, GTIDS: 3, CHARACTERISTICS: 4, TRANSACTION: 5 } as const;
 
@@ -44,17 +45,17 @@ export function parseTrackedOk(payload: Uint8Array): TrackedOk {
   const from = reader.offset;
   skipLenenc(reader);
   skipLenenc(reader);
-  const counts = Buffer.from(payload.subarray(from, reader.offset));
+  const isZero = payload[from] === 0 && payload[from + 1] === 0;
+  const counts = isZero ? NO_COUNTS : Buffer.from(payload.subarray(from, reader.offset));
   const status = reader.u16();
   const warnings = reader.u16();
-  const info = reader.remaining > 0 ? reader.lenencBytes() : NO_INFO;
+  const infoBytes = reader.remaining > 0 ? reader.lenenc() : 0;
+  const info = infoBytes > 0 ? reader.bytes(infoBytes) : NO_INFO;
   const changed = (status & SERVER_STATUS.SESSION_STATE_CHANGED) !== 0 && reader.remaining > 0;
   const changes = changed ? parseChanges(reader.lenencBytes()) : [];
   if (reader.remaining > 0) throw reader.bad(`${reader.remaining} bytes too many`);
   return { marker, counts, status, warnings, info, changes };
 }
-
-const NO_COUNTS = Buffer.from([0, 0]);
 
 /** Reads an EOF packet as the OK packet that replaces it under DEPRECATE_EOF. It has no room for session changes. */
 export function parseEofAsOk(payload: Uint8Array): TrackedOk {
@@ -78,16 +79,16 @@ function skipLenenc(reader: ByteReader): void {
 function parseChanges(bytes: Buffer): SessionChange[] {
   const reader = new ByteReader(bytes, 'session changes');
   const changes: SessionChange[] = [];
+  const text = (): string => reader.text(reader.lenenc());
   while (reader.remaining > 0) {
     const from = reader.offset;
     const type = reader.u8();
-    const data = new ByteReader(reader.lenencBytes(), 'session change');
-    const raw = bytes.subarray(from, reader.offset);
-    const text = (): string => data.lenencBytes().toString('utf8');
+    const end = reader.lenenc() + reader.offset;
+    const raw = bytes.subarray(from, end);
     switch (type) {
       case TYPE.VARIABLE:
         // One entry may name several variables.
-        while (data.remaining > 0) changes.push({ kind: 'variable', name: text(), value: text(), raw });
+        while (reader.offset < end) changes.push({ kind: 'variable', name: text(), value: text(), raw });
         break;
       case TYPE.SCHEMA:
         changes.push({ kind: 'schema', name: text(), raw });
@@ -96,8 +97,8 @@ function parseChanges(bytes: Buffer): SessionChange[] {
         changes.push({ kind: 'state', raw });
         break;
       case TYPE.GTIDS: {
-        const encoding = data.u8();
-        if (encoding !== 0) throw data.bad(`GTIDs in encoding ${encoding}`);
+        const encoding = reader.u8();
+        if (encoding !== 0) throw reader.bad(`GTIDs in encoding ${encoding}`);
         changes.push({ kind: 'gtids', text: text(), raw });
         break;
       }
@@ -110,6 +111,8 @@ function parseChanges(bytes: Buffer): SessionChange[] {
       default:
         changes.push({ kind: 'other', raw });
     }
+    if (reader.offset > end) throw reader.bad('a change is longer than it says');
+    reader.skip(end - reader.offset);
   }
   return changes;
 }

@@ -136,6 +136,7 @@ const VALUE_BYTES: ReadonlyMap<number, number> = new Map([
  */
 export function queryTextAt(payload: Uint8Array, attributes: boolean): number {
   if (!attributes) return 1;
+  if (payload[1] === 0 && payload[2] === 1) return 3;
   const reader = new ByteReader(payload, 'query attributes');
   reader.skip(1);
   const count = reader.lenenc();
