@@ -139,6 +139,7 @@ export const WITHOUT_SQL: Statement = {
   assigns: [],
 };
 
+const SEMICOLON = 0x3b;
 const READS: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'TABLE']);
 const WRITES_ROWS: ReadonlySet<string> = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE']);
 const WRITES: ReadonlySet<string> = new Set([
@@ -192,7 +193,7 @@ const isOfRows = (word: string): boolean => WRITES_ROWS.has(word) || word === 'S
 
 /** `several` says whether the client may send more than one statement in a text. */
 export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = new Set(), several = true): Statement {
-  const lexed = lex(sql, mode);
+  const lexed = lex(sql, mode, 'without plain rows');
   const parts = split(lexed.tokens);
   if (lexed.doubt !== '' || parts.length > 1) {
     // Every possible reading counts: the text goes to the master, and may leave whatever any reading would leave.
@@ -225,7 +226,7 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
       return { ...all, effect: firstWord(lexed.tokens) === 'SELECT' ? 'other' : 'inside' };
     const why = `text with ${lexed.doubt}`;
     // A single SELECT that is refused has done nothing. The mysql client sends `select $$` after each login.
-    const stepwise = sql.includes(';') || firstWord(lexed.tokens) !== 'SELECT';
+    const stepwise = sql.includes(SEMICOLON) || firstWord(lexed.tokens) !== 'SELECT';
     return {
       ...join(all, { ...UNKNOWN_STATEMENT, whyEndsWithMaster: why, whyOnlyMaster: why }),
       stepwise,
@@ -256,7 +257,7 @@ export function classifyLong(head: Buffer, mode: TextMode, known: KnownFunctions
 /** For a text whose words are in doubt. */
 function mentionsWriteLock(sql: Buffer): boolean {
   const text = sql.toString('latin1');
-  return /LOCK/i.test(text) && /WRITE/i.test(text);
+  return /WRITE/i.test(text) && /LOCK/i.test(text);
 }
 
 function join(a: Statement, b: Statement): Statement {
@@ -284,6 +285,7 @@ const VARIABLES_MAX = 1000;
 
 /** Splits the tokens into statements at semicolons, and drops empty ones. */
 function split(tokens: readonly Token[]): readonly (readonly Token[])[] {
+  if (!tokens.some((token) => isSign(token, ';'))) return [tokens];
   const parts: Token[][] = [[]];
   for (const token of tokens) {
     if (token.kind === 'sign' && token.text === ';') parts.push([]);
@@ -293,7 +295,7 @@ function split(tokens: readonly Token[]): readonly (readonly Token[])[] {
 }
 
 const hasWord = (tokens: readonly Token[], ...texts: readonly string[]): boolean =>
-  tokens.some((token) => isWord(token, ...texts));
+  tokens.some((token) => token.kind === 'word' && texts.includes(token.text));
 
 /** The first word after any opening parentheses, or '' if something else comes first. */
 function firstWord(tokens: readonly Token[]): string {

@@ -2,6 +2,7 @@
 // could read the text differently, `doubt` says why, and the statement goes to the master.
 
 import { quotedEnd, Tokenizer, wordEnd } from '../../../mysql/sql/tokenizer.ts';
+import { skipPlainRow } from './plain-row.ts';
 
 export type Token = Readonly<{ from: number; to: number }> & TokenKind;
 
@@ -53,18 +54,25 @@ const HINT = /^phxsql:([a-z]+)$/;
 const SCOPE = /^(SESSION|GLOBAL|LOCAL|PERSIST|PERSIST_ONLY)$/;
 
 const NON_ASCII = /[\x80-\xff]/;
-const [QUOTE, BACKQUOTE, AT, SLASH, MINUS, PLUS, DOLLAR, DOT] = Buffer.from("'`@/-+$.");
+const [QUOTE, BACKQUOTE, AT, SLASH, MINUS, PLUS, DOLLAR, DOT, COMMA, SEMICOLON] = Buffer.from("'`@/-+$.,;");
+/** Every letter has this bit, and no digit has it. */
+const LETTER_BIT = 0x40;
 const UNCLOSED_QUOTE = 'a quote without an end';
 
-/** Never throws. */
-export function lex(sql: Buffer, mode: TextMode): Lexed {
+/**
+ * Never throws. 'without plain rows' leaves out the second and later rows of an INSERT or REPLACE that hold only
+ * literals. Their tokens still count towards TOKENS_MAX.
+ */
+export function lex(sql: Buffer, mode: TextMode, wanted: 'all' | 'without plain rows' = 'all'): Lexed {
   const tokens: Token[] = [];
   const tokenizer = new Tokenizer(sql, mode);
   let hint = '';
+  let maySkip = wanted !== 'all';
+  let skipped = 0;
   let doubt =
     mode.charset === 'other' && sql.some((byte) => byte >= 0x80) ? 'characters of an uncommon character set' : '';
   while (tokenizer.to < sql.length) {
-    if (tokens.length > TOKENS_MAX) return { tokens, hint, doubt: doubt || TOO_MANY_TOKENS };
+    if (tokens.length + skipped > TOKENS_MAX) return { tokens, hint, doubt: doubt || TOO_MANY_TOKENS };
     if (!tokenizer.next()) break;
     const { kind, from, to, closed } = tokenizer;
     const byte = sql[from]!;
@@ -90,15 +98,25 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
       doubt ||= why;
     } else if (kind === 'sign') {
       if (byte < 0x20) doubt ||= 'a control character';
-      tokens.push({ kind, text: String.fromCharCode(byte), from, to });
+      maySkip &&= byte !== SEMICOLON && doubt === '' && isInsert(tokens[0]);
+      const count = maySkip && byte === COMMA && isSign(tokens.at(-1), ')') ? skipPlainRow(sql, tokenizer) : 0;
+      if (count > 0) skipped += 1 + count;
+      else tokens.push({ kind, text: String.fromCharCode(byte), from, to });
     } else if (kind === 'version start') doubt ||= 'an executable comment';
     else if (kind === 'comment' && byte === SLASH) {
       if (!closed) doubt ||= 'a comment without an end';
-      hint ||= HINT.exec(sql.toString('latin1', from + 2, closed ? to - 2 : to).trim())?.[1] ?? '';
+      else hint ||= hintIn(sql, from, to);
     }
   }
   return { tokens, hint, doubt };
 }
+
+const isInsert = (first: Token | undefined): boolean =>
+  first?.kind === 'word' && (first.text === 'INSERT' || first.text === 'REPLACE');
+
+/** Returns the word of the port's hint if the comment between these offsets is one, and otherwise ''. */
+export const hintIn = (sql: Buffer, from: number, to: number): string =>
+  HINT.exec(sql.toString('latin1', from + 2, to - 2).trim())?.[1] ?? '';
 
 /** Adds the variable at whose @ the tokenizer stands, and moves it behind the name. Returns a doubt, or ''. */
 function readVariable(sql: Buffer, mode: TextMode, tokenizer: Tokenizer, tokens: Token[]): string {
@@ -125,9 +143,11 @@ function readVariable(sql: Buffer, mode: TextMode, tokenizer: Tokenizer, tokens:
 }
 
 function upper(sql: Buffer, from: number, to: number): string {
+  let bits = 0;
+  for (let at = from; at < to; at += 1) bits |= sql[at]!;
   const text = sql.toString('latin1', from, to);
-  // Only ASCII words can be keywords. Converting others would turn ß into SS.
-  return NON_ASCII.test(text) ? text : text.toUpperCase();
+  // A number has no letters. Only ASCII words can be keywords, and converting others would turn ß into SS.
+  return bits < LETTER_BIT || bits >= 0x80 ? text : text.toUpperCase();
 }
 
 /**
@@ -135,9 +155,9 @@ function upper(sql: Buffer, from: number, to: number): string {
  * is t.5FROM, which this does not tell apart from a number. `before` is the byte before the word.
  */
 function hidesWord(word: string, before: number | undefined, tokens: readonly Token[]): boolean {
-  if (!/^\d/.test(word)) return false;
+  if (!/^\d+\D/.test(word)) return false;
   if (/^\d+E\d+\D/.test(word)) return true;
-  if (!/^\d+\D/.test(word) || /^\d+E\d*$/.test(word)) return false;
+  if (/^\d+E\d*$/.test(word)) return false;
   if (before === DOT) return true;
   const exponent = tokens.at(-2);
   return (before === PLUS || before === MINUS) && exponent?.kind === 'word' && /^\d+E$/.test(exponent.text);
