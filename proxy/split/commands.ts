@@ -15,9 +15,9 @@ import { serverCapabilities } from './login/greet.ts';
 import { type CommandSession, PreparedCommands, type SessionParts } from './prepared-commands.ts';
 import { withEditedRows } from './process-list/edited-rows.ts';
 import { mergedText, withActivityVariable } from './process-list/merged-tables.ts';
-import { showOf } from './process-list/statements.ts';
+import { namesProcessList, showOf } from './process-list/statements.ts';
 import { INTERRUPTED, killSession, sessionIdOf } from './servers/kill.ts';
-import { classify, classifyLong, type Statement, UNREAD_STATEMENT, WITHOUT_SQL } from './sql/classify.ts';
+import { classifyLong, type Statement, UNREAD_STATEMENT, WITHOUT_SQL } from './sql/classify.ts';
 import type { KillRequest } from './sql/kill-statement.ts';
 import { isShowWarnings, noWarnings, withSavedCount } from './state/last-results.ts';
 import { type Job, unchanged } from './statement/relay.ts';
@@ -58,7 +58,7 @@ export class Commands implements CommandSession {
   /** Answers one command. Rejects with SessionOver. */
   serve(command: Command): Promise<void> {
     if (command.payload[0] === COMMAND.QUERY) return this.#query(command);
-    if (command.payload[0] === COMMAND.STMT_PREPARE && /processlist/i.test(command.payload.toString('latin1')))
+    if (command.payload[0] === COMMAND.STMT_PREPARE && namesProcessList(command.payload))
       return this.#prepareProcessList(command);
     return this.#preparedCommands.serve(command) ?? this.#serveOther(command);
   }
@@ -136,7 +136,9 @@ export class Commands implements CommandSession {
     if (meant !== undefined) return meant;
     const several = hasCapability(this.#capabilities, CAPABILITY.MULTI_STATEMENTS);
     const { textMode } = this.#parts.servers.state;
-    return (command.long === null ? classify : classifyLong)(text, textMode, this.#host.functions, several);
+    return command.long === null
+      ? this.#host.statements.classify(text, textMode, several)
+      : classifyLong(text, textMode, this.#host.functions, several);
   }
 
   /** Returns null if the statement may run. MySQL would silently create an InnoDB table that does something else. */
@@ -152,6 +154,7 @@ export class Commands implements CommandSession {
   /** Returns null if the statement may run. Otherwise the client is told that it has exceeded a rate limit. */
   limited(statement: Statement, command: Command): Promise<void> | null {
     const { servers, runner } = this.#parts;
+    if (this.#host.rates.isEmpty) return null;
     const message = this.#host.rates.take(servers.state.database, statement.cost, this.#host.clock.now());
     return message === null
       ? null

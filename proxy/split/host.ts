@@ -6,6 +6,7 @@ import type { LoginHost } from './login/authenticate.ts';
 import type { RateLimits } from './rate-limit.ts';
 import type { ServerLimits } from './servers/host.ts';
 import type { KnownFunctions } from './sql/classify.ts';
+import type { StatementCache } from './sql/statement-cache.ts';
 
 /** The limits of the statement-aware port, with times in milliseconds. `handshakeMs` runs from accept to login. */
 export type SplitLimits = AdmissionLimits & ServerLimits;
@@ -30,4 +31,5 @@ export interface SplitHost extends LoginHost {
   readonly limits: SplitLimits;
   readonly rates: RateLimits;
   readonly functions: KnownFunctions;
+  readonly statements: StatementCache;
 }

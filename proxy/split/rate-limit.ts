@@ -47,9 +47,13 @@ export class RateLimits {
     );
   }
 
+  get isEmpty(): boolean {
+    return this.#byDatabase.size === 0;
+  }
+
   /** Returns null if the statement may run, and otherwise the error message for the client. */
   take(database: string, cost: 'read' | 'write' | 'none', now: MonoMs): string | null {
-    if (cost === 'none' || this.#byDatabase.size === 0) return null;
+    if (cost === 'none') return null;
     const bucket = this.#byDatabase.get(database)?.[cost];
     if (bucket === undefined || bucket === null) return null;
     const waitMs = bucket.take(now);

@@ -31,6 +31,7 @@ import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
 import { ShortSessions } from './servers/short-sessions.ts';
 import { SplitSession } from './session.ts';
 import type { KnownFunctions } from './sql/classify.ts';
+import { StatementCache } from './sql/statement-cache.ts';
 import { kindOfTie, type TieKind } from './state/master-tie.ts';
 import { ViewCache } from './state/views.ts';
 
@@ -128,6 +129,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   readonly access: Access;
   readonly rates: RateLimits;
   readonly functions: KnownFunctions;
+  readonly statements: StatementCache;
   readonly requireTls: boolean;
   readonly floor: ReadFloor;
   readonly random = randomBytes;
@@ -172,6 +174,7 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.access = new Access(settings.access);
     this.rates = new RateLimits(settings.rates, clock.now());
     this.functions = settings.functions;
+    this.statements = new StatementCache(settings.functions);
     this.requireTls = settings.requireTls;
     this.floor = options.floor ?? noFloor();
     this.#reads = settings.reads;

@@ -1,9 +1,13 @@
 // Recognises the statements that read the process list.
 
+import { searchFor } from '../../../mysql/sql/letters.ts';
 import { isSign, isWord, lex, type TextMode, type Token } from '../sql/lexer.ts';
 
 /** SHOW PROCESSLIST shows this much of a statement, unless it is FULL. */
 export const SHORT_INFO_CHARS = 100;
+
+/** Whether the word occurs anywhere in the text, even in a comment. */
+export const namesProcessList: (sql: Buffer) => boolean = searchFor('PROCESSLIST');
 
 const SCHEMAS = ['INFORMATION_SCHEMA', 'PERFORMANCE_SCHEMA'];
 const BEFORE_TABLE = ['FROM', 'JOIN', 'STRAIGHT_JOIN'];
