@@ -11,8 +11,9 @@ import type { ReplyShape } from '../split/connections/reply.ts';
 import { ServerRefused } from '../split/connections/server-connection.ts';
 import type { Greeted } from '../split/login/greet.ts';
 import { STATEMENT_COMMAND_BYTES } from '../split/prepared-commands.ts';
+import { namesProcessList } from '../split/process-list/statements.ts';
 import { SessionOver } from '../split/servers/session-opener.ts';
-import { connectionIdOf } from '../split/sql/kill-statement.ts';
+import { connectionIdOf, type KillRequest } from '../split/sql/kill-statement.ts';
 import { Exchange } from './exchange.ts';
 import type { ReaderHost } from './host.ts';
 import { Judge, refused, type Verdict } from './judge.ts';
@@ -121,7 +122,7 @@ export class ReaderCommands {
     return exchange.refuse(command, name === undefined ? UNKNOWN_COMMAND : refused(name).err);
   }
 
-  async #query(command: Command): Promise<unknown> {
+  #query(command: Command): Promise<unknown> {
     const { payload, long } = command;
     let textAt: number;
     try {
@@ -129,17 +130,25 @@ export class ReaderCommands {
     } catch {
       return this.exchange.refuse(command, refused('a query with attributes that it cannot read').err);
     }
-    let rest = trimmed(payload.subarray(textAt));
-    if (this.#placed.role === 'replica' && rest.equals(FLUSH_OF_DUMPS)) {
+    const sql = trimmed(payload, textAt);
+    if (sql.length === FLUSH_OF_DUMPS.length && this.#placed.role === 'replica' && sql.equals(FLUSH_OF_DUMPS)) {
       return this.exchange.pass(
         { ...command, payload: this.#placed.server.connection.encodeQuery('FLUSH LOCAL TABLES') },
         'results',
       );
     }
-    if (!this.several || long !== null || this.#placed.role === 'master as itself' || !mayBeSeveral(rest)) {
-      return this.#run(command, await this.#verdictOfText(rest, long === null), 'results');
-    }
-    for (let goesOn = true; goesOn && rest.length > 0;) {
+    if (this.several && long === null && this.#placed.role !== 'master as itself' && mayBeSeveral(sql))
+      return this.#runEach(command, textAt, sql);
+    const verdict = this.#verdictOfText(sql, long === null);
+    return verdict instanceof Promise
+      ? verdict.then((known) => this.#run(command, known, 'results'))
+      : this.#run(command, verdict, 'results');
+  }
+
+  /** Runs the statements of `text` one by one. It begins at `textAt` in the command. */
+  async #runEach(command: Command, textAt: number, text: Buffer): Promise<void> {
+    const { payload } = command;
+    for (let rest = text, goesOn = true; goesOn && rest.length > 0;) {
       const tooOld = this.#host.whyTooOld(this.#placed);
       if (tooOld !== null) throw new SessionOver(tooOld);
       const sql = rest.subarray(0, await this.#judge.endOfFirst(rest));
@@ -148,16 +157,15 @@ export class ReaderCommands {
       goesOn = await this.#run(one, await this.#verdictOfText(sql, true), 'results', rest.length > 0);
       await this.#channel.drained();
     }
-    return null;
   }
 
   #verdictOfText(sql: Buffer, whole: boolean): Verdict | Promise<Verdict> {
-    this.#kills.hasListed ||= /processlist/i.test(sql.toString('latin1'));
+    this.#kills.hasListed ||= namesProcessList(sql);
     return this.#judge.ofText(sql, whole);
   }
 
   async #prepare(command: Command): Promise<unknown> {
-    const verdict = await this.#verdictOfText(trimmed(command.payload.subarray(1)), command.long === null);
+    const verdict = await this.#verdictOfText(trimmed(command.payload, 1), command.long === null);
     const err = await this.#judge.clear(verdict);
     if (err !== null) return this.exchange.refuse(command, err);
     return this.exchange.pass(command, 'prepared', false, ({ statementId, parameters }) => {
@@ -187,13 +195,17 @@ export class ReaderCommands {
   }
 
   /** Returns false if the client has got an error. */
-  async #run(command: Command, verdict: Verdict, shape: ReplyShape, more = false): Promise<boolean> {
+  #run(command: Command, verdict: Verdict, shape: ReplyShape, more = false): Promise<boolean> {
     const { exchange } = this;
-    if (verdict.kind !== 'kill') {
-      const err = verdict.kind === 'inert' ? null : await this.#judge.clear(verdict);
-      return err === null ? exchange.pass(command, shape, more) : exchange.refuse(command, err);
-    }
-    const { what, id } = verdict;
+    if (verdict.kind === 'inert') return exchange.pass(command, shape, more);
+    if (verdict.kind === 'kill') return this.#kill(command, verdict, more);
+    return this.#judge
+      .clear(verdict)
+      .then((err) => (err === null ? exchange.pass(command, shape, more) : exchange.refuse(command, err)));
+  }
+
+  async #kill(command: Command, { what, id }: KillRequest, more: boolean): Promise<boolean> {
+    const { exchange } = this;
     if (id === null) return exchange.refuse(command, refused('KILL with an id that is not a plain number').err);
     const err = await this.#kills.kill(what, id);
     if (err === null) {

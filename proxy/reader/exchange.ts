@@ -95,7 +95,7 @@ export class Exchange {
       answered.catch(() => {}); // It is awaited below, unless sending fails first.
       const outgoing = command.long === null ? command.payload : { statementId: null };
       tooLargeAt = await sendCommand(channel, server, command, outgoing, { reply, answered });
-    } else void connection.write(encodePacket(command.payload, 0));
+    } else connection.send(command.payload);
     await answered;
     if (file !== null) await file;
     connection.resume();
@@ -136,7 +136,8 @@ export class Exchange {
   /** Returns false if the client's socket is full. A Reply never splits the header of a packet. */
   #write(pieces: readonly Buffer[]): boolean {
     this.hasAnswered ||= pieces.length > 0;
-    for (const piece of this.#shift === 0 ? [] : pieces) {
+    if (this.#shift === 0) return this.#channel.writeAll(pieces);
+    for (const piece of pieces) {
       let at = this.#bodyLeft;
       for (; at < piece.length; at += HEADER_BYTES + piece.readUIntLE(at, 3)) {
         piece[at + 3] = (piece[at + 3]! + this.#shift) & 0xff;

@@ -18,6 +18,7 @@ import type { Procedures } from './procedures.ts';
 import { calledAt, needsReading, type ProcedureName, refusalOf, SET_GLOBAL } from './replica-rules.ts';
 import {
   dependsOnMode,
+  firstKey,
   modeOf,
   type Reading,
   statementEnd,
@@ -99,15 +100,18 @@ export class Judge {
   ofText(sql: Buffer, whole: boolean): Verdict | Promise<Verdict> {
     const { role, target } = this.#placed;
     const listing = role === 'master as itself' ? [] : this.#functions.at(target, this.#usual.version);
-    const judge = (known: Listing): Verdict | Promise<Verdict> =>
-      typeof known === 'string'
-        ? this.#withoutList(sql, whole, known).then(judge)
-        : (this.#ofHarms(sql, whole, known) ?? this.#ofWords(sql, whole));
-    return listing instanceof Promise ? listing.then(judge) : judge(listing);
+    return listing instanceof Promise
+      ? listing.then((known) => this.#ofListed(sql, whole, known))
+      : this.#ofListed(sql, whole, listing);
+  }
+
+  #ofListed(sql: Buffer, whole: boolean, known: Listing): Verdict | Promise<Verdict> {
+    if (typeof known !== 'string') return this.#ofHarms(sql, whole, known) ?? this.#ofWords(sql, whole);
+    return this.#withoutList(sql, whole, known).then((harms) => this.#ofListed(sql, whole, harms));
   }
 
   async #withoutList(sql: Buffer, whole: boolean, why: string): Promise<readonly Harm[]> {
-    const first = wordsOf(sql, this.#usual).next().value?.key ?? '';
+    const first = firstKey(sql, this.#usual);
     if (whole && namesNoCode(sql, first)) {
       if (first === 'BEGIN' || first === 'START') await this.#unchecked.count();
       return [];
@@ -123,13 +127,13 @@ export class Judge {
     const harm = harms.find(({ names }) => !whole || names.test(text));
     if (harm === undefined) return null;
     // Dump tools show and lock the objects, which runs none of them.
-    const first = wordsOf(sql, this.#usual).next().value?.key;
+    const first = firstKey(sql, this.#usual);
     const runsNothing = first === 'LOCK' || (first === 'SHOW' && whole && !/WHERE/i.test(text));
     return runsNothing ? null : refused(harm.what);
   }
 
   #ofWords(sql: Buffer, whole: boolean): Verdict | Promise<Verdict> {
-    const first = wordsOf(sql, this.#usual).next().value?.key ?? '';
+    const first = firstKey(sql, this.#usual);
     const kill = first === 'KILL' || first === 'CALL' ? this.#ofKill(sql, first) : null;
     if (kill !== null) return whole ? kill : refused('a KILL of more than 1 MiB');
     switch (this.#placed.role) {

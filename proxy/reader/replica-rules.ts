@@ -50,7 +50,8 @@ const keysOf = (words: readonly Word[]): string[] =>
 
 /** Whether `refusalOf` needs more than the first word of a statement. */
 export const needsReading = (first: string): boolean =>
-  VERBS.has(first) || !/^[A-Z]+$|^\($/.test(first) || /^(SET|ALTER|LOCK|CREATE|DROP)$/.test(first);
+  first !== 'SELECT' &&
+  (VERBS.has(first) || !/^[A-Z]+$|^\($/.test(first) || /^(SET|ALTER|LOCK|CREATE|DROP)$/.test(first));
 
 /** Returns what is refused about one statement, or null. */
 export function refusalOf(sql: Buffer, words: readonly Word[]): string | null {

@@ -124,7 +124,7 @@ export class ReaderSession {
   #enter(stage: 'idle' | 'held' | 'in a command'): boolean {
     if (this.#stage === 'over') return false;
     this.#stage = stage;
-    for (const watcher of this.#watchers) watcher();
+    if (this.#watchers.size > 0) for (const watcher of this.#watchers) watcher();
     return true;
   }
 

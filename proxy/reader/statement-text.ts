@@ -1,5 +1,6 @@
 // Reads SQL text as far as the read-only port has to: where a statement ends, and which words a server will run.
 
+import { hasLettersAt } from '../../mysql/sql/letters.ts';
 import { isBlank, type TextMode, Tokenizer } from '../../mysql/sql/tokenizer.ts';
 
 /** `key` is a word in upper case or a sign. It is a quote for a string, and a backquote for a quoted name. */
@@ -28,15 +29,33 @@ export const dependsOnMode = (sql: Buffer): boolean => /\\|[\x81-\xfe]`/.test(sq
 
 /** Yields the words as they are asked for. */
 export function* wordsOf(sql: Buffer, reading: Reading): Generator<Word> {
-  for (const tokenizer = new Tokenizer(sql, reading); tokenizer.next();) {
-    const { kind, from, to } = tokenizer;
-    if (kind === 'word' || kind === 'sign') yield { key: sql.toString('latin1', from, to).toUpperCase(), from, to };
-    else if (kind === 'string' || kind === 'name') yield { key: kind === 'string' ? "'" : '`', from, to };
-    else if (kind === 'version start' && Number(sql.toString('latin1', from + 3, to)) > reading.version) {
-      tokenizer.to = skippedCommentEnd(sql, to);
-    }
-  }
+  const tokenizer = new Tokenizer(sql, reading);
+  for (let key = nextKey(sql, tokenizer, reading); key !== ''; key = nextKey(sql, tokenizer, reading))
+    yield { key, from: tokenizer.from, to: tokenizer.to };
 }
+
+/** Returns the key of the first word, or '' if there is none. */
+export const firstKey = (sql: Buffer, reading: Reading): string => nextKey(sql, new Tokenizer(sql, reading), reading);
+
+/** Moves the tokenizer to the next word and returns its key, or '' at the end of the text. */
+function nextKey(sql: Buffer, tokenizer: Tokenizer, reading: Reading): string {
+  while (tokenizer.next()) {
+    const { kind, from, to } = tokenizer;
+    if (kind === 'word' || kind === 'sign') return keyOf(sql, from, to);
+    if (kind === 'string' || kind === 'name') return kind === 'string' ? "'" : '`';
+    if (kind === 'version start' && Number(sql.toString('latin1', from + 3, to)) > reading.version)
+      tokenizer.to = skippedCommentEnd(sql, to);
+  }
+  return '';
+}
+
+/** Nearly every statement of a reader begins with this word, so it is recognised without making a string. */
+const SELECT = 'SELECT';
+
+const keyOf = (sql: Buffer, from: number, to: number): string =>
+  to - from === SELECT.length && hasLettersAt(sql, from, SELECT)
+    ? SELECT
+    : sql.toString('latin1', from, to).toUpperCase();
 
 /** A server skips the comment for a later version without regard to quotes, and allows plain comments inside it. */
 function skippedCommentEnd(sql: Buffer, from: number): number {
@@ -53,11 +72,11 @@ function skippedCommentEnd(sql: Buffer, from: number): number {
 
 const SEMICOLON = 0x3b;
 
-/** Drops the semicolons and blanks at the end of a text, as MySQL does. */
-export function trimmed(sql: Buffer): Buffer {
-  let end = sql.length;
-  while (sql[end - 1] === SEMICOLON || isBlank(sql[end - 1])) end -= 1;
-  return sql.subarray(0, end);
+/** Returns the text that begins at `from`, without the semicolons and blanks at its end, which MySQL drops too. */
+export function trimmed(bytes: Buffer, from: number): Buffer {
+  let end = bytes.length;
+  while (end > from && (bytes[end - 1] === SEMICOLON || isBlank(bytes[end - 1]))) end -= 1;
+  return bytes.subarray(from, end);
 }
 
 export const mayBeSeveral = (sql: Buffer): boolean => sql.includes(SEMICOLON);
