@@ -13,14 +13,19 @@ import { PhxError } from '../errors.ts';
 type Inside = { _handle: { fd: number; useUserBuffer(buffer: Buffer): void } | null } & Record<symbol, unknown>;
 
 /**
- * Hands the kernel as much of the first `length` bytes as it takes at once, and returns how many that were. It writes
- * nothing to a socket that has TLS, is closing, or still holds bytes that must go first.
+ * Hands the kernel as much of the `length` bytes at `from` as it takes at once, and returns how many that were. It writes
+ * nothing to a socket that has TLS, is closing, or still holds bytes that must go first. A frequent caller keeps `fd`.
  */
-export function tryWriteTo(socket: Socket, bytes: Buffer, length: number): number {
-  const handle = (socket as unknown as Inside)._handle;
-  if (handle === null || socket instanceof TLSSocket || socket.writableLength > 0 || !socket.writable) return 0;
+export function tryWriteTo(
+  socket: Socket,
+  bytes: Buffer,
+  length: number,
+  from: number = 0,
+  fd: number = plainDescriptorOf(socket),
+): number {
+  if (fd < 0 || socket.writableLength > 0 || !socket.writable) return 0;
   try {
-    return writeSync(handle.fd, bytes, 0, length);
+    return writeSync(fd, bytes, from, length);
   } catch {
     // The socket is full or broken. The caller's ordinary write of the rest finds out which.
     return 0;
@@ -65,3 +70,6 @@ export function copyOf(bytes: Buffer, from: number, to: number): Buffer {
 
 /** Returns the file descriptor of a socket, or -1 if it is closed. */
 export const descriptorOf = (socket: Socket): number => (socket as unknown as Inside)._handle?.fd ?? -1;
+
+/** Returns the descriptor that `tryWriteTo` may use while the socket is writable, or -1 if there is none. */
+export const plainDescriptorOf = (socket: Socket): number => (socket instanceof TLSSocket ? -1 : descriptorOf(socket));

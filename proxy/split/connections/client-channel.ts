@@ -6,10 +6,11 @@ import { setImmediate as loopTurn } from 'node:timers/promises';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
-import { copyOf, readInto, tryWriteTo } from '../../../base/system/direct-io.ts';
+import { copyOf, readInto } from '../../../base/system/direct-io.ts';
 import { ByteQueue } from '../../../mysql/byte-queue.ts';
 import { CompressedStream, type Compression } from '../../../mysql/protocol/compressed.ts';
 import { PACKET_PAYLOAD_MAX } from '../../../mysql/protocol/packet.ts';
+import { Outlet } from '../../net/outlet.ts';
 
 /** How much is read ahead of what the session needs. The rest stays in the kernel. */
 const READ_AHEAD_BYTES = 64 * 1024;
@@ -24,9 +25,6 @@ const EMPTY_COMMAND = Buffer.from([0]);
 /** How long a client has to close its side after we have closed ours. */
 const LINGER_MS = 1000;
 
-/** The pieces of a short answer are joined here, so that one system call writes them. All sessions share it. */
-const joined = Buffer.allocUnsafeSlow(16 * 1024);
-
 export type Command = Readonly<{
   /** The whole payload, or the first COMMAND_HEAD_BYTES of a long command. */
   payload: Buffer;
@@ -36,13 +34,19 @@ export type Command = Readonly<{
   sequence: number;
 }>;
 
+type Deliver = (command: Command | Promise<Command | null>) => void;
+
 /** Hands out the client's bytes on request, and reads little more than is needed. */
 export class ClientChannel {
   #socket: Socket;
+  readonly #outlet: Outlet;
   readonly #clock: Clock;
   readonly #queue = new ByteQueue();
   #wanted = 0;
   #wake: (() => void) | null = null;
+  /** Set while the session waits for a command of which nothing has come yet. */
+  #deliver: Deliver | null = null;
+  #mayBePaused = true;
   #ended = false;
   #closed = false;
   #drainWaiters: (() => void)[] = [];
@@ -51,8 +55,6 @@ export class ClientChannel {
   #commandsInPieces = 0;
   /** We have closed our side, and drop what the client still sends. */
   #lingering = false;
-  /** The bytes written directly to the socket, which its stream has not counted. */
-  bytesWrittenDirectly = 0;
   /** Called when either side has closed the connection. */
   onClosed: () => void = () => {};
   /** The client has closed its side, or the connection is gone. */
@@ -62,6 +64,7 @@ export class ClientChannel {
 
   constructor(socket: Socket, clock: Clock) {
     this.#socket = socket;
+    this.#outlet = new Outlet(socket);
     this.#clock = clock;
     this.#listen();
   }
@@ -74,6 +77,11 @@ export class ClientChannel {
     return this.#ended;
   }
 
+  /** The bytes written directly to the socket, which its stream has not counted. */
+  get bytesWrittenDirectly(): number {
+    return this.#outlet.bytesWrittenDirectly;
+  }
+
   get hasCertificate(): boolean {
     return this.#socket instanceof TLSSocket && this.#socket.getPeerX509Certificate() !== undefined;
   }
@@ -84,8 +92,12 @@ export class ClientChannel {
 
   #listen(): void {
     const socket = this.#socket;
-    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+    this.#mayBePaused = true;
+    socket.on('data', (chunk: Buffer) => {
+      if (!this.#delivered(chunk, chunk.length)) this.#receive(chunk);
+    });
     socket.on('end', () => {
+      Outlet.flush();
       this.#ended = true;
       this.#wakeUp();
       this.onEnded();
@@ -98,18 +110,40 @@ export class ClientChannel {
     socket.on('close', () => this.#onClose());
   }
 
+  /** Hands a read of exactly one command to the session that waits for it, past the queue. Returns false otherwise. */
+  #delivered(bytes: Buffer, length: number): boolean {
+    const deliver = this.#deliver;
+    if (deliver === null || length <= HEADER_BYTES || length > READ_AHEAD_BYTES) return false;
+    // This is the header of a packet with sequence 0 that fills the read.
+    if (bytes.readInt32LE(0) !== length - HEADER_BYTES) return false;
+    this.#deliver = null;
+    deliver({ payload: copyOf(bytes, HEADER_BYTES, length), long: null, sequence: 0 });
+    return true;
+  }
+
   #receive(chunk: Buffer): void {
     if (this.#lingering) return;
     (this.#compressed ?? this.#queue).push(chunk);
-    if (this.#full) this.#socket.pause();
+    if (this.#full) {
+      this.#mayBePaused = true;
+      this.#socket.pause();
+    }
     if (this.#compressed !== null || this.#queue.length >= this.#wanted) this.#wakeUp();
+  }
+
+  #resume(): void {
+    if (!this.#mayBePaused) return;
+    this.#mayBePaused = false;
+    this.#socket.resume();
   }
 
   /** The login is over, so TLS cannot begin any more. A plain connection reads into the worker's buffer from now on. */
   readDirectly(readBuffer: Buffer): void {
     if (this.secure || this.#readsDirectly) return;
     this.#readsDirectly = true;
-    readInto(this.#socket, readBuffer, (length) => this.#receive(copyOf(readBuffer, 0, length)));
+    readInto(this.#socket, readBuffer, (length) => {
+      if (!this.#delivered(readBuffer, length)) this.#receive(copyOf(readBuffer, 0, length));
+    });
   }
 
   /** Whether enough is buffered, compressed or not, to stop reading. */
@@ -120,8 +154,11 @@ export class ClientChannel {
 
   #wakeUp(): void {
     const wake = this.#wake;
+    const deliver = this.#deliver;
     this.#wake = null;
+    this.#deliver = null;
     wake?.();
+    deliver?.(this.#commandInPieces());
   }
 
   #releaseDrain(): void {
@@ -152,7 +189,7 @@ export class ClientChannel {
       this.#wanted = bytes;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        this.#socket.resume();
+        this.#resume();
       });
     }
     this.#wanted = 0;
@@ -162,7 +199,7 @@ export class ClientChannel {
   /** Takes bytes that are already buffered. */
   take(bytes: number): Buffer {
     const taken = this.#queue.take(bytes);
-    if (!this.#full) this.#socket.resume();
+    if (!this.#full) this.#resume();
     return taken;
   }
 
@@ -170,7 +207,7 @@ export class ClientChannel {
   async some(most: number): Promise<Buffer | null> {
     if (!(await this.has(1))) return null;
     const taken = this.#queue.takeSome(most);
-    if (!this.#full) this.#socket.resume();
+    if (!this.#full) this.#resume();
     return taken;
   }
 
@@ -192,22 +229,15 @@ export class ClientChannel {
   command(): Promise<Command | null> {
     if (this.#lingering || this.#closed) return Promise.resolve(null);
     if (this.#queue.length > 0 || this.#compressed !== null || this.#ended) return this.#commandInPieces();
-    // Usually nothing is here yet, and the next read brings one whole command. That costs a single promise.
-    return new Promise((resolve) => {
-      this.#wanted = 0;
-      this.#wake = () => resolve(this.#wholeCommand() ?? this.#commandInPieces());
-      this.#socket.resume();
-    });
+    return new Promise(this.#awaitCommand);
   }
 
-  /** The next command if it is well-formed and all here. */
-  #wholeCommand(): Command | null {
-    const queue = this.#queue;
-    if (queue.length <= HEADER_BYTES || queue.at(3) !== 0) return null;
-    const length = this.#length();
-    if (length === 0 || length > COMMAND_BYTES_MAX || queue.length < HEADER_BYTES + length) return null;
-    return { payload: this.take(HEADER_BYTES + length).subarray(HEADER_BYTES), long: null, sequence: 0 };
-  }
+  /** Usually nothing is here yet, and the next read brings one whole command. */
+  readonly #awaitCommand = (resolve: Deliver): void => {
+    this.#wanted = 0;
+    this.#deliver = resolve;
+    this.#resume();
+  };
 
   async #commandInPieces(): Promise<Command | null> {
     // Commands that the port answers itself never wait for anything, so a flood of them would keep other clients out.
@@ -283,33 +313,14 @@ export class ClientChannel {
 
   /** Returns false if the socket is full. onDrain is then called when it has room again. */
   write(bytes: Buffer): boolean {
-    if (this.#closed) return true;
-    const framed = this.#compressed?.frames(bytes) ?? bytes;
-    const taken = this.#tryWrite(framed, framed.length);
-    return taken === framed.length || this.#socket.write(taken === 0 ? framed : framed.subarray(taken));
-  }
-
-  #tryWrite(bytes: Buffer, length: number): number {
-    const taken = tryWriteTo(this.#socket, bytes, length);
-    this.bytesWrittenDirectly += taken;
-    return taken;
+    return this.#closed || this.#outlet.write(this.#compressed?.frames(bytes) ?? bytes);
   }
 
   /** Like write, for several pieces at once. */
   writeAll(pieces: readonly Buffer[]): boolean {
-    if (pieces.length < 2) return pieces.length === 0 || this.write(pieces[0]!);
-    let length = 0;
-    for (const piece of pieces) length += piece.length;
-    if (this.#closed || this.#compressed !== null || length > joined.length) {
-      return this.write(Buffer.concat(pieces, length));
-    }
-    let at = 0;
-    for (const piece of pieces) {
-      joined.set(piece, at);
-      at += piece.length;
-    }
-    const taken = this.#tryWrite(joined, length);
-    return taken === length || this.#socket.write(copyOf(joined, taken, length));
+    if (this.#closed || pieces.length === 0) return true;
+    if (this.#compressed === null) return this.#outlet.writeAll(pieces);
+    return this.write(pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces));
   }
 
   /** Null if there is room or the client is gone. Otherwise it resolves when what was written has been taken. */
@@ -321,6 +332,7 @@ export class ClientChannel {
   /** The client has asked for TLS, and speaks nothing else from here on. Rejects if it does not. */
   async startTls(context: SecureContext): Promise<void> {
     if (this.#ended) throw new PhxError('MYSQL_PROTOCOL', 'start TLS: the client closed the connection');
+    Outlet.flush();
     const plain = this.#socket;
     plain.pause();
     for (const event of ['data', 'end', 'drain', 'close'] as const) plain.removeAllListeners(event);
@@ -334,6 +346,7 @@ export class ClientChannel {
       rejectUnauthorized: false,
     });
     this.#socket = secure;
+    this.#outlet.goThrough(secure);
     await new Promise<void>((resolve, reject) => {
       const failed = (error?: Error): void => {
         this.destroy();
@@ -356,6 +369,7 @@ export class ClientChannel {
   /** Sends a last packet and closes, giving the client a moment to read it. */
   end(last: Buffer | null): void {
     if (this.#closed || this.#lingering) return;
+    Outlet.flush();
     if (last === null) this.#socket.end();
     else if (this.#compressed === null) this.#socket.end(last);
     else {
@@ -377,6 +391,7 @@ export class ClientChannel {
   }
 
   destroy(): void {
+    Outlet.flush();
     this.#socket.destroy();
     this.#onClose();
   }

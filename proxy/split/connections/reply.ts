@@ -4,14 +4,10 @@ import { PhxError } from '../../../base/errors.ts';
 import { SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import { encodePacket, PACKET_PAYLOAD_MAX } from '../../../mysql/protocol/packet.ts';
 import { encodeEof, encodeErr, parseResultStart } from '../../../mysql/protocol/result.ts';
-import {
-  encodeTrackedOk,
-  parseEofAsOk,
-  parseTrackedOk,
-  type TrackedOk,
-} from '../../../mysql/protocol/session-track.ts';
+import { encodeTrackedOk, type TrackedOk } from '../../../mysql/protocol/session-track.ts';
 import { parsePrepared, showsCursor } from '../../../mysql/protocol/statement.ts';
 import { REMEDY_MARK } from '../../../mysql/restrictions/privileges.ts';
+import { parseEof, parseOk, payloadAt } from './last-end.ts';
 
 /** The form of an answer. 'rows' is for COM_STMT_FETCH and COM_FIELD_LIST, and 'text' is any single packet. */
 export type ReplyShape = 'results' | 'prepared' | 'rows' | 'ok' | 'text';
@@ -156,48 +152,37 @@ export class Reply {
 
   #scan(received: Buffer): Buffer[] {
     const chunk = this.#partial === null ? received : Buffer.concat([this.#partial, received]);
-    this.#partial = null;
+    const size = chunk.length;
     const out: Buffer[] = [];
     let from = 0;
     let at = 0;
-    const flush = (): void => {
-      if (at > from) out.push(at - from === chunk.length ? chunk : chunk.subarray(from, at));
-      from = at;
-    };
-    const keep = (): Buffer[] => {
-      flush();
-      this.#partial = Buffer.from(chunk.subarray(at));
-      if (this.#partial.length > WHOLE_BYTES_MAX) {
-        throw new PhxError('TOO_LARGE', `relay answer: an OK or ERR packet of more than ${WHOLE_BYTES_MAX} bytes`);
-      }
-      return out;
-    };
-    while (at < chunk.length) {
+    while (at < size) {
       if (this.#bodyLeft > 0) {
-        const skipped = Math.min(this.#bodyLeft, chunk.length - at);
+        const skipped = Math.min(this.#bodyLeft, size - at);
         this.#bodyLeft -= skipped;
         at += skipped;
         if (this.#bodyLeft === 0 && !this.#continued) this.#bodyEnded();
         continue;
       }
-      if (chunk.length - at < HEADER_BYTES) return keep();
-      const length = chunk.readUIntLE(at, 3);
+      const body = at + HEADER_BYTES;
+      if (body > size) break;
+      const length = chunk[at]! | (chunk[at + 1]! << 8) | (chunk[at + 2]! << 16);
       const sequence = chunk[at + 3]!;
+      const end = body + length;
       if (!this.#continued) {
         if (this.#stage === 'done') throw new PhxError('MYSQL_PROTOCOL', 'relay answer: a packet after its end');
-        if (length > 0 && chunk.length - at === HEADER_BYTES) return keep();
-        const marker = length === 0 ? -1 : chunk[at + HEADER_BYTES]!;
+        if (length > 0 && body === size) break;
+        const marker = length === 0 ? -1 : chunk[body]!;
         if (this.#isShortColumnCount(length, marker)) {
           this.#stage = 'columns';
           // The count passes unread like the columns behind it, and is counted with them below.
           this.#columnsLeft = marker + 1;
         } else if (this.#mustBeWhole(length, marker)) {
-          if (chunk.length - at < HEADER_BYTES + length) return keep();
-          const end = at + HEADER_BYTES + length;
-          const payload = chunk.subarray(at + HEADER_BYTES, end);
+          if (end > size) break;
+          const payload = payloadAt(chunk, body, end);
           const packet = this.#stage === 'followUp' ? this.#followedUp(payload) : this.#whole(payload, sequence);
           if (packet !== 'unchanged') {
-            flush();
+            if (at > from) out.push(chunk.subarray(from, at));
             if (packet !== null) out.push(packet);
             from = end;
           }
@@ -208,11 +193,14 @@ export class Reply {
       }
       this.#lastSequence = sequence;
       this.#continued = length === PACKET_PAYLOAD_MAX;
-      this.#bodyLeft = length;
-      at += HEADER_BYTES;
-      if (length === 0 && !this.#continued) this.#bodyEnded();
+      at = Math.min(end, size);
+      this.#bodyLeft = end - at;
+      if (end === at && !this.#continued) this.#bodyEnded();
     }
-    flush();
+    if (size - at > WHOLE_BYTES_MAX)
+      throw new PhxError('TOO_LARGE', `relay answer: an OK or ERR packet of more than ${WHOLE_BYTES_MAX} bytes`);
+    this.#partial = at === size ? null : Buffer.from(chunk.subarray(at));
+    if (at > from) out.push(at - from === size ? chunk : chunk.subarray(from, at));
     return out;
   }
 
@@ -272,12 +260,12 @@ export class Reply {
       this.#stage = 'done';
       return 'unchanged';
     }
-    if (this.#stage === 'columnsEof') return this.#columnsEof(parseEofAsOk(payload), sequence);
+    if (this.#stage === 'columnsEof') return this.#columnsEof(parseEof(payload), sequence);
     if (shape === 'prepared') return encodePacket(this.#prepared(payload), sequence);
     if (this.#stage === 'rows' || marker === 0x00 || (marker === 0xfe && shape === 'ok')) {
       // A result that a stored program's handler breaks off ends with an EOF packet, whatever the client has negotiated.
       if (marker === 0xfe && (eofPackets || payload.length === EOF_BYTES))
-        return this.#endEof(parseEofAsOk(payload), sequence);
+        return this.#endEof(parseEof(payload), sequence);
       return this.#endOk(parseOk(payload), sequence);
     }
     if (shape === 'ok') throw new PhxError('MYSQL_PROTOCOL', `relay answer: ${marker} where OK belongs`);
@@ -369,19 +357,6 @@ export class Reply {
 
 function eofPacket({ status, warnings }: TrackedOk, sequence: number): Buffer {
   return encodePacket(encodeEof(status, warnings), sequence);
-}
-
-/** Answers to reads end with the same bytes until their server commits something, so the last one parsed is kept. */
-let lastOk: Readonly<{ payload: Buffer; ok: TrackedOk }> | null = null;
-const KEPT_OK_BYTES_MAX = 1024;
-
-function parseOk(payload: Buffer): TrackedOk {
-  if (lastOk?.payload.equals(payload)) return lastOk.ok;
-  if (payload.length > KEPT_OK_BYTES_MAX) return parseTrackedOk(payload);
-  // The result points into the bytes that were parsed, so they have to be our own.
-  const own = Buffer.from(payload);
-  lastOk = { payload: own, ok: parseTrackedOk(own) };
-  return lastOk.ok;
 }
 
 const HEADER_BYTES = 4;

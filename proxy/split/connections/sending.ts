@@ -1,7 +1,7 @@
 // Sends a client's large commands and files to a server, with back-pressure.
 
 import { PhxError } from '../../../base/errors.ts';
-import { encodePacket } from '../../../mysql/protocol/packet.ts';
+import { encodePacket, PACKET_PAYLOAD_MAX } from '../../../mysql/protocol/packet.ts';
 import type { BackendSession } from './backend-session.ts';
 import { type ClientChannel, type Command, endOfFile, endsCommand } from './client-channel.ts';
 import type { Reply } from './reply.ts';
@@ -39,10 +39,12 @@ export async function sendCommand(
     await backend.connection.waitAtMost(REFUSAL_MS, answer.answered);
   };
   if (Buffer.isBuffer(outgoing)) {
-    const packet = encodePacket(outgoing, 0);
-    await writeHeader(packet.subarray(0, HEADER_BYTES));
+    const header = Buffer.alloc(HEADER_BYTES);
+    header.writeUIntLE(Math.min(outgoing.length, PACKET_PAYLOAD_MAX), 0, 3);
+    await writeHeader(header);
     if (refused()) return command.sequence + 1;
-    await backend.connection.write(packet.subarray(HEADER_BYTES));
+    const isOnePacket = endsCommand(outgoing.length);
+    await backend.connection.write(isOnePacket ? outgoing : encodePacket(outgoing, 0).subarray(HEADER_BYTES));
     return undefined;
   }
   let dropped = false;

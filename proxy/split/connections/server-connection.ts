@@ -4,7 +4,7 @@ import { constants, publicEncrypt } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
-import { copyOf, tryWriteTo, writeTo } from '../../../base/system/direct-io.ts';
+import { copyOf } from '../../../base/system/direct-io.ts';
 import { isLoopback } from '../../../base/topology.ts';
 import { CAPABILITY, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import { type ClientLoginOptions, type LoginCredentials, logIn } from '../../../mysql/protocol/client-login.ts';
@@ -17,6 +17,7 @@ import { parseEofAsOk, parseTrackedOk, type TrackedOk } from '../../../mysql/pro
 import { encodeQueryFor } from '../../../mysql/protocol/statement.ts';
 import type { ConnectionIds } from '../../net/connection-ids.ts';
 import { lookup } from '../../net/lookup.ts';
+import { Outlet } from '../../net/outlet.ts';
 import { type HeaderSource, headerFor } from '../../net/proxy-header.ts';
 import { HeldReads } from '../../routing/held-reads.ts';
 import type { LeaseGuard } from '../../routing/lease-guard.ts';
@@ -158,6 +159,7 @@ export class ServerConnection implements ReadHolder {
    */
   waitsForLease = false;
   #socket: Socket;
+  readonly #outlet: Outlet;
   readonly #host: BackendHost;
   #attributes = false;
   #encrypt = encryptForServer;
@@ -184,6 +186,7 @@ export class ServerConnection implements ReadHolder {
     this.greeting = options.greeting;
     this.secure = options.secure;
     this.#socket = options.socket;
+    this.#outlet = new Outlet(options.socket);
     this.#host = options.host;
   }
 
@@ -434,18 +437,16 @@ export class ServerConnection implements ReadHolder {
     if (this.#activity.kind === 'relaying') this.#activity.reject(error);
   }
 
-  /** Sends a whole command. */
-  send(payload: Uint8Array): void {
-    this.#send(payload, 0);
+  /** Sends a whole command, and in the same write the packet `behind`. */
+  send(payload: Uint8Array, behind: Buffer | null = null): void {
+    if (this.#lost === null) this.#outlet.writeCommand(payload, behind);
   }
 
   /**
    * Returns null if there is room for more. Otherwise the promise resolves when there is, or when the session is lost.
    */
   write(bytes: Buffer): Promise<void> | null {
-    if (this.#lost !== null) return null;
-    const taken = tryWriteTo(this.#socket, bytes, bytes.length);
-    if (taken === bytes.length || this.#socket.write(taken === 0 ? bytes : bytes.subarray(taken))) return null;
+    if (this.#lost !== null || this.#outlet.write(bytes)) return null;
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
@@ -485,6 +486,7 @@ export class ServerConnection implements ReadHolder {
     this.onLost = () => {};
     if (this.#lost === null && this.#activity.kind === 'idle') {
       this.#send(Buffer.from([COMMAND.QUIT]), 0);
+      Outlet.flush();
       this.#lost = CLOSED_BY_US;
       const destroy = (): void => void this.#socket.destroy();
       // A timer that ran out would keep the whole connection in memory until then.
@@ -500,6 +502,7 @@ export class ServerConnection implements ReadHolder {
   }
 
   async #startTls(): Promise<void> {
+    Outlet.flush();
     const plain = this.#socket;
     plain.pause();
     for (const event of ['data', 'error', 'end', 'close', 'drain'] as const) plain.removeAllListeners(event);
@@ -518,6 +521,7 @@ export class ServerConnection implements ReadHolder {
     secure.on('data', (chunk: Buffer) => this.#receive(chunk));
     this.#listen(secure);
     this.#socket = secure;
+    this.#outlet.goThrough(secure);
   }
 
   #listen(socket: Socket): void {
@@ -534,7 +538,7 @@ export class ServerConnection implements ReadHolder {
   }
 
   #send(payload: Uint8Array, sequence: number): void {
-    if (this.#lost === null) writeTo(this.#socket, encodePacket(payload, sequence & 0xff));
+    if (this.#lost === null) this.#outlet.write(encodePacket(payload, sequence & 0xff));
   }
 
   #next(): Promise<Buffer> {
@@ -618,6 +622,7 @@ export class ServerConnection implements ReadHolder {
     this.#lost = error;
     this.#wasClosedByServer = byServer;
     this.#host.confirmer?.forget(this);
+    Outlet.flush();
     this.#socket.destroy();
     this.#releaseDrain();
     const activity = this.#activity;

@@ -139,9 +139,8 @@ export class SessionState {
   /** Why the session would end with its master, or '' if it could go on with the next one. */
   get lostWithMaster(): string {
     const { inTransaction } = this;
-    const mayGoOn = this.outlivesTransactions() && !this.transaction.mayBeCommitted;
-    if (inTransaction && !mayGoOn) return 'a transaction was open';
-    if (this.earlySavepoint && !mayGoOn) return 'a savepoint was set';
+    if ((inTransaction || this.earlySavepoint) && (!this.outlivesTransactions() || this.transaction.mayBeCommitted))
+      return inTransaction ? 'a transaction was open' : 'a savepoint was set';
     if (this.tablesLocked) return 'tables were locked';
     if (this.characteristics !== '' && !inTransaction) return 'SET TRANSACTION was in effect';
     if (this.tracking.loan !== null) return SETTINGS_UNKNOWN;
@@ -308,8 +307,9 @@ export class SessionState {
   }
 
   #set(name: string, value: string): void {
+    if (name === 'statement_id') return;
     this.#read(name, value);
-    if (name === 'autocommit' || name === 'statement_id' || name.startsWith('session_track_')) return;
+    if (name === 'autocommit' || name.startsWith('session_track_')) return;
     if (!isRestored(name, value)) {
       this.leave(`the variable ${name}`, `the variable ${name}`);
       return;

@@ -1,6 +1,5 @@
 // Step 4 of a statement: sends it to the chosen server, and passes the answer to the client.
 
-import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import type { TrackedOk } from '../../../mysql/protocol/session-track.ts';
 import { asksForCursor, type Prepared, withStatementId } from '../../../mysql/protocol/statement.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
@@ -118,10 +117,8 @@ export class Relay {
     let errorSequence: number | undefined;
     try {
       // A short command needs no wait for room, because nothing more is sent before its answer.
-      if (short) {
-        const packet = encodePacket(outgoing, 0);
-        void connection.write(followUp?.sent === true ? Buffer.concat([packet, followUp.packet()]) : packet);
-      } else {
+      if (short) connection.send(outgoing, followUp?.sent === true ? followUp.packet() : null);
+      else {
         answered.catch(() => {}); // It is awaited below, unless sending fails first.
         errorSequence = await sendCommand(this.#channel, backend, command, outgoing, { reply, answered });
       }
