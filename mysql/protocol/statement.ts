@@ -95,8 +95,9 @@ export function statementIdOf(payload: Uint8Array): number {
   return reader.u32();
 }
 
-/** Returns a copy with another statement id. */
-export function withStatementId(payload: Uint8Array, id: number): Buffer {
+/** Returns a copy with another statement id, or the payload itself if it has that id. */
+export function withStatementId(payload: Buffer, id: number): Buffer {
+  if (payload.readUInt32LE(1) === id) return payload;
   const copy = Buffer.from(payload);
   copy.writeUInt32LE(id, 1);
   return copy;
