@@ -9,9 +9,9 @@ const HEADER_BYTES = 4;
 /** A longer write is not copied, and never waits. */
 const SHORT_BYTES = 8 * 1024;
 /** After this many turns in a row with a single write, the worker is not busy. */
-const LONELY_TURNS_MAX = 8;
+const LONELY_TURNS_MAX = 32;
 /** It then makes this many writes at once, before it looks again whether that has changed. */
-const WRITES_WITHOUT_WAITING = 256;
+const WRITES_WITHOUT_WAITING = 1024;
 
 /** The bytes of all short writes that have not left yet, in the order of `waiting`. */
 const gathered = Buffer.allocUnsafeSlow(64 * 1024);

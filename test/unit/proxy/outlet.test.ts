@@ -36,11 +36,11 @@ it('gathers the writes of several sessions, and seldom lets a single one wait', 
   const pairs = await Promise.all([pair(), pair(), pair()]);
   const count = async (some: readonly Pair[]): Promise<number> => {
     let waited = 0;
-    for (let turn = 0; turn < 600; turn += 1) waited += Number(await waits(some));
+    for (let turn = 0; turn < 1500; turn += 1) waited += Number(await waits(some));
     return waited;
   };
-  expect(await count(pairs.slice(0, 1))).toBeLessThan(30);
-  expect(await count(pairs)).toBeGreaterThan(500);
+  expect(await count(pairs.slice(0, 1))).toBeLessThan(100);
+  expect(await count(pairs)).toBeGreaterThan(1100);
 });
 
 it('gives each peer its own bytes in order, even if it reads late or another socket is gone', async () => {
