@@ -144,6 +144,7 @@ export class Comparison implements Disposable {
       if (isNew || !port.startsWith(CLOSED)) this.#expectEqual(step, { port, stock });
       await this.#logOut(session);
     }
+    await this.#servers.untilReplicasServeReaders();
   }
 
   /** With autocommit, each UPDATE commits by itself, and only the lock keeps the reader from the half of the change. */

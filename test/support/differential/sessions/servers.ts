@@ -135,6 +135,17 @@ export class ComparedServers implements AsyncDisposable {
     for (const replica of this.#replicas) await replica.query('DO WAIT_FOR_EXECUTED_GTID_SET(?)', [last]);
   }
 
+  /** After a lag beyond the limit, the master serves new readers until their node hears that a replica has caught up. */
+  async untilReplicasServeReaders(): Promise<void> {
+    await this.untilApplied();
+    for (const { id, ro } of this.nodes) {
+      await eventually(`a replica serves the readers of node ${id}`, async () => {
+        const reader = await this.cluster.connect(ro);
+        return (await firstValue(reader, 'SELECT @@GLOBAL.super_read_only').finally(() => reader.destroy())) === '1';
+      });
+    }
+  }
+
   /** Waits until `count` statements with these words wait for a lock, or until there is an answer. */
   async untilWaiting(side: 'cluster' | 'stock', words: string, answer: Promise<unknown>, count = 1): Promise<void> {
     const sql = `SELECT COUNT(*) FROM information_schema.processlist
