@@ -27,8 +27,8 @@ let writesWithoutWaiting = 0;
  * first handles all sockets that are ready, and then writes, in the same turn of the event loop. To the peer that is like
  * a delay in the network. The writes of all outlets keep their order.
  *
- * The owner must write only through the outlet, and call `flush` before it ends, destroys or wraps the socket. The methods that
- * write return false if the socket is full, and its 'drain' event then follows.
+ * The owner must write only through the outlet, and call `flush` before it ends, destroys or wraps the socket. The
+ * methods that write return false if the socket is full, and its 'drain' event then follows.
  */
 export class Outlet {
   /** The bytes that the socket's stream has not counted. */

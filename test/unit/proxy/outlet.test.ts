@@ -2,7 +2,6 @@
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { setImmediate as loopTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
@@ -10,6 +9,8 @@ import { Outlet } from '../../../proxy/net/outlet.ts';
 import { until } from './fakes.ts';
 
 type Pair = Readonly<{ outlet: Outlet; near: Socket; far: Socket }>;
+
+const loopTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 async function pair(): Promise<Pair> {
   const server = createServer().listen(0, '127.0.0.1');
