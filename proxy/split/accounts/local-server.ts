@@ -4,11 +4,10 @@
  * port's own connection, which always has TLS, gives that proof in its place.
  */
 
-import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { ALLOWS_LOGIN, HAS_FOREIGN_PLUGIN } from '../../../mysql/account-match.ts';
 import type { Backend } from '../../routing/view.ts';
-import type { BackendSession } from '../connections/backend-session.ts';
+import type { LocalProof } from '../connections/server-connection.ts';
 import type { AccountLookup } from './account-lookup.ts';
 
 /** A foreign plugin may ask for the password in clear text, so a server with such an account returns no keys. */
@@ -17,44 +16,41 @@ const KEYS_SQL = `SELECT VARIABLE_VALUE FROM performance_schema.global_status
   AND NOT EXISTS (SELECT 1 FROM mysql.user WHERE ${ALLOWS_LOGIN} AND ${HAS_FOREIGN_PLUGIN}) LIMIT 2`;
 /** A status variable is empty if the server has no key, and is cut short if the key is very long. */
 const END_OF_KEY = '-----END PUBLIC KEY-----';
-/** The server is asked again after this time, because its accounts may have changed. */
+/** An answer counts for this long, because the server's accounts may change. It is renewed after half of that. */
 const KNOWN_MS = 10_000;
 
-/** While `witness` is open, the process that has told the keys is alive, and so no other has taken its port. */
-type Known = Readonly<{ keys: readonly string[]; until: number; witness: BackendSession | null }>;
+type Known = Readonly<{ proof: LocalProof | null; askedAt: number }>;
 
 export class LocalServer {
   readonly #accounts: AccountLookup;
   readonly #clock: Clock;
   readonly #byNode = new Map<number, Known>();
+  readonly #asking = new Set<number>();
 
   constructor(accounts: AccountLookup, clock: Clock) {
     this.#accounts = accounts;
     this.#clock = clock;
   }
 
-  /** Returns the RSA keys with which a password for `target` may be encrypted. Without any, the login needs TLS. */
-  async keysOf(target: Backend): Promise<readonly string[]> {
-    let known = this.#byNode.get(target.node);
-    if (known === undefined || this.#clock.now() >= known.until || (known.keys.length > 0 && !isWitnessed(known))) {
-      known = await this.#ask(target);
-      this.#byNode.set(target.node, known);
-    }
-    return isWitnessed(known) ? known.keys : [];
+  /** Returns null if a login at `target` needs TLS. No login waits for the server's answer, since TLS is always safe. */
+  proofOf(target: Backend): LocalProof | null {
+    const { proof = null, askedAt = Number.NEGATIVE_INFINITY } = this.#byNode.get(target.node) ?? {};
+    const ageMs = this.#clock.now() - askedAt;
+    const isBroken = proof !== null && !proof.holds();
+    if (isBroken || ageMs >= KNOWN_MS / 2) void this.#ask(target);
+    return isBroken || ageMs >= KNOWN_MS ? null : proof;
   }
 
-  async #ask(target: Backend): Promise<Known> {
-    const rows = await this.#accounts.watch(target, KEYS_SQL).catch((error: unknown) => {
-      if (!(error instanceof PhxError)) throw error;
-      return null;
-    });
+  async #ask(target: Backend): Promise<void> {
+    if (this.#asking.has(target.node)) return;
+    this.#asking.add(target.node);
+    const askedAt = this.#clock.now();
+    const rows = await this.#accounts.watch(target, KEYS_SQL).catch(() => null);
     const keys = (rows ?? []).map(([key]) => key?.trim() ?? '');
-    return {
-      keys: keys.every((key) => key.endsWith(END_OF_KEY)) ? keys : [],
-      until: this.#clock.now() + KNOWN_MS,
-      witness: this.#accounts.sessionAt(target),
-    };
+    const witness = this.#accounts.sessionAt(target);
+    const holds = (): boolean => witness?.lost === null && witness.connection.secure;
+    const hasKeys = keys.length > 0 && keys.every((key) => key.endsWith(END_OF_KEY));
+    this.#byNode.set(target.node, { proof: hasKeys ? { keys, holds } : null, askedAt });
+    this.#asking.delete(target.node);
   }
 }
-
-const isWitnessed = ({ witness }: Known): boolean => witness?.lost === null && witness.connection.secure;

@@ -64,6 +64,12 @@ export type Login = Pick<ClientLoginOptions, 'capabilities' | 'charset' | 'attri
 export const encryptForServer = (key: string, bytes: Buffer): Buffer =>
   publicEncrypt({ key, padding: constants.RSA_PKCS1_OAEP_PADDING }, bytes);
 
+/**
+ * The RSA keys that the mysqld of this host has shown over TLS. While the proof holds, that connection is still open, so
+ * the same mysqld runs. It vouches only for connections that are dialled after it.
+ */
+export type LocalProof = Readonly<{ keys: readonly string[]; holds: () => boolean }>;
+
 export type BackendHost = ServerTrust &
   Readonly<{
     clock: Clock;
@@ -82,7 +88,7 @@ export type BackendHost = ServerTrust &
     /** The host of this node, as the views name it. */
     ownHost: string;
     /** See accounts/local-server.ts. Without it, only a server on loopback is reached without TLS. */
-    localServer?: Readonly<{ keysOf(target: Backend): Promise<readonly string[]> }>;
+    localServer?: Readonly<{ proofOf(target: Backend): LocalProof | null }>;
     /** Called when a session is ended because the port cannot read what its server has sent. */
     unreadable?: (node: number, reason: string) => void;
   }>;
@@ -198,9 +204,11 @@ export class ServerConnection implements ReadHolder {
     client: HeaderSource,
   ): Promise<ServerConnection> {
     for (let skipped = 0; ; skipped += 1) {
+      const isOwn = target.host === host.ownHost && !isLoopback(target.host);
+      const proof = isOwn ? host.localServer?.proofOf(target) : null;
       const session = await ServerConnection.dial(target, epoch, host, client);
       if (!host.ids.mustSkip(target.node, session.greeting.connectionId, skipped)) {
-        if (session.secure && target.host === host.ownHost) await session.#spareTls();
+        if (proof?.holds()) session.#spareTls(proof);
         return session;
       }
       await host.ids.skip(target.node, (bytes) => {
@@ -211,12 +219,10 @@ export class ServerConnection implements ReadHolder {
   }
 
   /** Lets the login at this node's own server use TLS only if the client does. */
-  async #spareTls(): Promise<void> {
+  #spareTls({ keys }: LocalProof): void {
     const { localAddress, remoteAddress } = this.#socket;
     // The node's name may stand for an address that is translated on another machine.
     if (localAddress === undefined || localAddress !== remoteAddress) return;
-    const keys = (await this.#host.localServer?.keysOf(this.target)) ?? [];
-    if (keys.length === 0) return;
     this.secure = false;
     this.#encrypt = (key, bytes) => {
       if (!keys.includes(key.trim())) throw new PhxError('MYSQL_AUTH', 'the server has shown another RSA key over TLS');

@@ -208,9 +208,17 @@ describe("a server at the node's own address", () => {
   const hasTls = async (proxy: TestWorker, options: ConnectionOptions = {}): Promise<boolean> =>
     (await askOnce(proxy, options, sessionStatus('Ssl_cipher'))) !== '';
 
+  async function startProved(port?: number): Promise<TestWorker> {
+    const proxy = await startOwn(port);
+    // This connection is dialled before the port's own one, which therefore proves nothing about it.
+    expect(await hasTls(proxy)).toBe(true);
+    await eventually('a login without TLS', async () => !(await hasTls(proxy)));
+    return proxy;
+  }
+
   it.each(['caching_sha2_password', 'sha256_password'])('gets TLS only if a client of %s has it', async (plugin) => {
     const user = await createUser('', plugin);
-    await using proxy = await startOwn();
+    await using proxy = await startProved();
     // At the first login the server has no hash in its cache, so the password is encrypted with its key.
     expect([await hasTls(proxy, user), await hasTls(proxy, user)]).toEqual([false, false]);
     expect(await hasTls(proxy, { ...user, ...TLS })).toBe(true);
@@ -219,7 +227,7 @@ describe("a server at the node's own address", () => {
 
   it('applies the TLS requirements itself', async () => {
     const user = await createUser('REQUIRE SSL');
-    await using proxy = await startOwn();
+    await using proxy = await startProved();
     const { split } = proxy.worker.ports;
     expect(await tryRead(split, user)).toMatch(/^1045 /);
     await setGlobal('require_secure_transport', 'ON');
@@ -231,12 +239,22 @@ describe("a server at the node's own address", () => {
     const { user } = await createUser();
     onTestFinished(() => servers.both(`DROP USER ${user}`));
     await servers.both(`UPDATE mysql.user SET plugin = 'authentication_pam' WHERE User = '${user}'`);
+    const [before] = await servers.master.query<{ id: number }>(
+      'SELECT MAX(ID) AS id FROM performance_schema.processlist',
+    );
     await using proxy = await startOwn();
     expect(await hasTls(proxy)).toBe(true);
+    const answered = `SELECT 1 FROM performance_schema.events_statements_history JOIN performance_schema.threads USING (THREAD_ID)
+      WHERE PROCESSLIST_ID > ${before!.id} AND SQL_TEXT LIKE 'SELECT VARIABLE_VALUE%Rsa_public_key%'`;
+    await eventually(
+      "the answer to the port's question",
+      async () => (await servers.master.query(answered)).length > 0,
+    );
+    expect([await hasTls(proxy), await hasTls(proxy)]).toEqual([true, true]);
   });
 
   it("gets TLS as soon as the port's own connection no longer proves who listens there", async () => {
-    await using proxy = await startOwn();
+    await using proxy = await startProved();
     expect(await hasTls(proxy)).toBe(false);
     onTestFinished(() => servers.both(`ALTER USER ${OWN} ACCOUNT UNLOCK`));
     await servers.both(`ALTER USER ${OWN} ACCOUNT LOCK`);
@@ -265,7 +283,7 @@ describe("a server at the node's own address", () => {
     }).listen(0, '127.0.0.1');
     onTestFinished(() => void inBetween.close());
     await once(inBetween, 'listening');
-    await using proxy = await startOwn((inBetween.address() as AddressInfo).port);
+    await using proxy = await startProved((inBetween.address() as AddressInfo).port);
     expect(await tryRead(proxy.worker.ports.split, user)).toMatch(/^1251 .*invalid public key/);
     expect(await tryRead(proxy.worker.ports.split, { ...user, ...TLS })).toBe('master');
   });
