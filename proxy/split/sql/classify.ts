@@ -1,5 +1,6 @@
 // Step 1 of a statement: decides from its SQL text where it may run and what it may leave in the session.
 
+import { searchFor } from '../../../mysql/sql/letters.ts';
 import { KEYWORDS } from './keywords.ts';
 import { type KillRequest, parseKill } from './kill-statement.ts';
 import {
@@ -191,6 +192,10 @@ export const isSystemSchema = (name: string): boolean => SYSTEM_SCHEMAS.has(name
  */
 const isOfRows = (word: string): boolean => WRITES_ROWS.has(word) || word === 'SELECT';
 
+/** These search the part of a text that has not been read as tokens. */
+const mentionsGetLock = searchFor('GET_LOCK');
+const mentionsInsertId = searchFor('LAST_INSERT_ID');
+
 /** `several` says whether the client may send more than one statement in a text. */
 export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = new Set(), several = true): Statement {
   const lexed = lex(sql, mode, 'without plain rows');
@@ -222,8 +227,11 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
       const kill = judged.length === 1 ? judged[0]!.kill : null;
       return kill !== null && hasOnlyCertainComments(sql.toString('latin1')) ? { ...all, kill } : all;
     }
-    if (lexed.doubt === TOO_MANY_TOKENS && !several && isOfRows(firstWord(lexed.tokens)))
-      return { ...all, effect: firstWord(lexed.tokens) === 'SELECT' ? 'other' : 'inside' };
+    if (lexed.doubt === TOO_MANY_TOKENS && !several && isOfRows(firstWord(lexed.tokens))) {
+      const effect = firstWord(lexed.tokens) === 'SELECT' ? 'other' : 'inside';
+      const namedLocks = all.namedLocks || mentionsGetLock(sql);
+      return { ...all, effect, namedLocks, usesInsertId: all.usesInsertId || mentionsInsertId(sql) };
+    }
     const why = `text with ${lexed.doubt}`;
     // A single SELECT that is refused has done nothing. The mysql client sends `select $$` after each login.
     const stepwise = sql.includes(SEMICOLON) || firstWord(lexed.tokens) !== 'SELECT';
@@ -249,9 +257,10 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
 export function classifyLong(head: Buffer, mode: TextMode, known: KnownFunctions, several: boolean): Statement {
   const first = /^\s*([a-z]+)\b/i.exec(head.toString('latin1', 0, 64))?.[1] ?? '';
   if (several || !isOfRows(first.toUpperCase())) return UNREAD_STATEMENT;
-  const { usesInsertId, variables, namedLocks } = classify(head, mode, known, several);
+  const { usesInsertId, variables } = classify(head, mode, known, several);
   const whyEndsWithMaster = variables.read.length + variables.set.length > 0 ? 'user variables' : '';
-  return { ...UNKNOWN_STATEMENT, whyOnlyMaster: '', whyEndsWithMaster, usesInsertId, variables, namedLocks };
+  // The rest may take a lock, so the master is asked about that afterwards.
+  return { ...UNKNOWN_STATEMENT, whyOnlyMaster: '', whyEndsWithMaster, usesInsertId, variables, namedLocks: true };
 }
 
 /** For a text whose words are in doubt. */

@@ -234,6 +234,9 @@ export class Runner {
         if (this.#endsLostTransaction(shape)) return this.#endLostTransaction(statement, shape, job);
         const lost = whatIsLost(servers, statement);
         if (lost !== '') return this.answers.error(command, 1105, 'HY000', lost);
+        // An error would not do here, because the client might get it for every large row that it inserts.
+        if (state.insertId === 'lost' && command.long !== null && command.payload[0] === COMMAND.QUERY)
+          throw new SessionOver('LAST_INSERT_ID() was lost with its master, and a statement above 1 MiB may use it');
         if (repeats && (await mayHaveWritten(servers, statement, master))) return this.#channel.destroy();
         if (mustReadState(state, statement, shape)) await readPendingState(state, master, keepsWarnings(command));
         if (statement.tracking.length > 0 || state.tracking.loan !== null)

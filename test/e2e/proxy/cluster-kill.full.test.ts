@@ -3,6 +3,8 @@
 import type { RowDataPacket } from 'mysql2/promise';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
+import { TEST_ROOT_PASSWORD } from '../../support/evidence/node-logs.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -46,13 +48,23 @@ it.runIf(FULL)('a switchover ends a session that holds a named lock, and not one
   const cluster = await TestCluster.start();
   onTestFinished(() => cluster.destroy());
   const { split } = (await cluster.healthy()).nodes[0]!;
-  const [holder, pooled] = [await cluster.connect(split!), await cluster.connect(split!)];
+  // Without several statements in a query, a long text does not tie a session by itself.
+  const connect = () =>
+    createConnection({ ...split!, user: 'root', password: TEST_ROOT_PASSWORD, ssl: { rejectUnauthorized: false } });
+  const [holder, pooled] = [await connect(), await connect()];
   const told = new Promise((resolve) => holder.on('error', resolve));
   await holder.query("SELECT GET_LOCK('held', 10)");
   await pooled.query("SELECT GET_LOCK('released', 10)");
   await pooled.query("SELECT RELEASE_LOCK('released')");
+  // The port does not read a statement of this size to its end.
+  const long = `SELECT LENGTH('${'x'.repeat(2 * 1024 * 1024)}')`;
+  const hidden = await connect();
+  const hiddenTold = new Promise((resolve) => hidden.on('error', resolve));
+  await hidden.query(`${long}, GET_LOCK('hidden', 10)`);
+  await pooled.query(long);
   await cluster.cli(['switchover']);
   expect(String(await told)).toContain('user locks');
+  expect(String(await hiddenTold)).toContain('user locks');
   expect((await pooled.query("SELECT GET_LOCK('held', 0) AS got"))[0]).toEqual([{ got: 1 }]);
   await pooled.end();
 });

@@ -103,6 +103,9 @@ describe('where a statement goes', () => {
     const long = `INSERT INTO u VALUES (LAST_INSERT_ID(), '${'x'.repeat(COMMAND_BYTES_MAX)}')`;
     await expect(at.connection.query(long)).rejects.toThrow(/LAST_INSERT_ID\(\) of this session was lost/);
     expect(await at.who()).toBe('next');
+    const hidden = `INSERT INTO u VALUES ('${'x'.repeat(COMMAND_BYTES_MAX)}', LAST_INSERT_ID())`;
+    await expect(at.connection.query(hidden)).rejects.toThrow(/a statement above 1 MiB may use it/);
+    expect(next.statements).not.toContain(hidden);
   });
 
   it('a session with locks keeps its master connection alive while a replica answers', async () => {

@@ -235,6 +235,14 @@ describe('statements whose meaning depends on more than their words', () => {
     expect(many('SET a = 1').whyOnlyMaster).toContain('tokens');
   });
 
+  it('a lock or an insert id is noticed behind the tokens that are read', () => {
+    const ending = (row: string) =>
+      classify(Buffer.from(`INSERT t VALUES ${'(1), '.repeat(TOKENS_MAX)}${row}`), DEFAULT_TEXT_MODE, new Set(), false);
+    expect(ending('(2)')).toMatchObject({ namedLocks: false, usesInsertId: false });
+    expect(ending("(get_lock('l', 0))")).toMatchObject({ namedLocks: true, usesInsertId: false });
+    expect(ending('(LAST_INSERT_ID())')).toMatchObject({ namedLocks: false, usesInsertId: true });
+  });
+
   it('a hint overrides the choice of the server for a read', () => {
     expect(judge('/*phxsql:master*/ SELECT 1')).toMatchObject({ route: 'master', replayable: true });
     expect(judge('SELECT /* phxsql:slave */ f(1)')).toMatchObject({ route: 'read', whyOnlyMaster: '' });
