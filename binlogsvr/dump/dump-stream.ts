@@ -16,7 +16,7 @@ import { apply } from '../core/state/state-machine.ts';
 import type { ReplicatedState } from '../core/state/state-types.ts';
 import type { AppendItem, AppendValue, LogValue } from '../core/state/values.ts';
 
-/** The most log bytes that one dump holds at a time. */
+/** The most log bytes that one dump reads at a time. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A transaction up to this size, such as an INSERT of mysqldump, is kept until its last chunk, and not read again. */
